@@ -111,10 +111,10 @@ impl Route {
         let query = Some(v1::UpdatesQuery {
             packages: words(&self.package),
             security: !self.kind.is_empty(),
-            is_current: false,
+            ..v1::UpdatesQuery::default()
         });
         let labels = words(&self.label).into_iter().map(label).collect::<Result<_, _>>()?;
-        Ok(v1::UpdatesRequest { nodes: words(&self.node), labels, query, counts_only })
+        Ok(v1::UpdatesRequest { nodes: words(&self.node), labels, query, counts_only, refresh: false })
     }
 
     pub fn query(&self) -> Result<Query, Problem> {

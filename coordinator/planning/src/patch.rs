@@ -28,6 +28,7 @@ fn plan_of(plan: &v1::PatchPlan) -> MachinePlan {
         updates: plan.changes.iter().map(|change| (change.name.clone(), change.to.clone())).collect(),
         left_out: plan.left_out.iter().map(|package| package.name.clone()).collect(),
         not_offered: not_offered.map(|package| (package.name.clone(), package.version.clone())).collect(),
+        matched_patterns: plan.matched_patterns.clone(),
         has_dead_source: !plan.dead_sources.is_empty(),
         has_work: has_work(plan),
     }

@@ -115,11 +115,11 @@ pub use model::store::{
     StoredRelease,
 };
 pub use model::task::{
-    DrainJob, Installation, Job, JobKind, KernelFallback, LastPatch, LeftByPatch, LeftOutPackage, LeftStep, Loss,
-    MachineRepair, MachineStep, Machines, OfMachines, PatchChange, PatchJob, PatchPlan, PatchRollback, PatchRules,
-    PatchTerms, PatchWait, PatchedVersion, PendingUpdates, RebootRule, RunJob, StartTask, StepChange, Suspects,
-    TakenBack, Task, TaskChange, TaskEvent, TaskFailure, TaskProgress, TaskRejection, TaskReport, TaskSupport,
-    UnitReport, VersionSets,
+    DrainJob, Installation, InstalledOffer, Job, JobKind, KernelFallback, LastPatch, LeftByPatch, LeftOutPackage,
+    LeftStep, Loss, MachineRepair, MachineStep, Machines, OfMachines, PatchChange, PatchJob, PatchPlan, PatchRollback,
+    PatchRules, PatchTerms, PatchWait, PatchedVersion, PendingUpdates, RebootRule, RunJob, StartTask, StepChange,
+    Suspects, TakenBack, Task, TaskChange, TaskEvent, TaskFailure, TaskProgress, TaskRejection, TaskReport,
+    TaskSupport, UnitReport, VersionSets,
 };
 #[cfg(debug_assertions)]
 pub use model::testing::next_release::{NewLevel, play_next_release};

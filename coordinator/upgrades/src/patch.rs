@@ -20,6 +20,8 @@ pub struct MachinePlan {
     pub left_out: Vec<String>,
     /// The patch's versions that none of its sources has.
     pub not_offered: Vec<Update>,
+    /// Those of the patch's patterns that match one of its packages.
+    pub matched_patterns: Vec<String>,
     /// It could not read one of its sources.
     pub has_dead_source: bool,
     /// It would install, remove, restart or reboot something.
@@ -53,6 +55,19 @@ impl Survey {
             .filter_map(|(node, answer)| Some((node.as_str(), answer.as_ref().err()?.clone())))
             .collect();
         if problems.is_empty() || self.keeps_going { Ok(()) } else { Err(Refusal::NotPlanned(problems)) }
+    }
+
+    /// A mistyped name must not read as "nothing to patch".
+    ///
+    /// # Errors
+    /// There are plans, and one of the patch's patterns matches no package in any of them.
+    pub fn check_matched(&self, patterns: &[String]) -> Result<(), Refusal> {
+        let is_matched = |pattern: &String| self.plans().any(|(_, plan)| plan.matched_patterns.contains(pattern));
+        let unmatched: Vec<String> = patterns.iter().filter(|pattern| !is_matched(pattern)).cloned().collect();
+        if unmatched.is_empty() || self.plans().next().is_none() {
+            return Ok(());
+        }
+        Err(Refusal::NoSuchPackage(unmatched))
     }
 
     /// For a patch like an earlier one. A version that only some machines lack comes from a source of the others.

@@ -84,6 +84,8 @@ pub enum Refusal {
     NothingToTake(String),
     #[error("not every machine can plan the patch; repair these, choose others with --nodes, or pass --keep-going{0}")]
     NotPlanned(NodeTexts),
+    #[error("no machine that has answered has a package {}; nothing was changed", .0.join(" or "))]
+    NoSuchPackage(Vec<String>),
     #[error("versions of that patch are gone; leave their packages out with --exclude{0}")]
     VersionsWithdrawn(NodeTexts),
     #[error("no machine that takes part has an update that this patch can install")]

@@ -229,11 +229,18 @@ adopt_three_services() {
 }
 
 # Publishes a libssl3t64 above all others, and notes each machine's boot.
+# note_fix VERSION: adds an entry to the changelog among the files of libssl3t64.
+note_fix() {
+    local changelog=usr/share/doc/libssl3t64/changelog.Debian.gz entries
+    entries=$(zcat $changelog)
+    printf 'openssl (%s) stable; urgency=high\n\n  * CVE-2026-1234 (Buffer overflow)\n\n%s\n' "$1" "$entries" | gzip >$changelog
+}
+
 publish_openssl() {
     local machine newest
     on_each "$ALL" apt-get -qq update
     newest=$(on m1 apt-cache policy libssl3t64 | sed -n 's/ *Candidate: //p')
-    publish_copies "$newest+1" : libssl3t64
+    publish_copies "$newest+1" "note_fix $newest+1" libssl3t64
     for machine in $ALL; do boot_id "$machine" >"$SITE/$machine.boot"; done
 }
 

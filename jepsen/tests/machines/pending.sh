@@ -22,7 +22,7 @@ refresh_lists() {
     if [ "$MANAGER" = apt ]; then on m1 apt-get -qq update; else on m1 dnf -q --refresh makecache; fi
 }
 
-# declare_security_update NAME VERSION
+# declare_security_update NAME VERSION [CVE]
 declare_security_update() {
     if [ "$MANAGER" = apt ]; then
         # Only its Release file says what this mirror is.
@@ -34,7 +34,8 @@ declare_security_update() {
             "$(sha256sum <"$list" | cut -d ' ' -f 1)" "$(stat -c %s "$list")" >"${list%/*}/Release"
     else
         cat >"$SITE/shared/updateinfo.xml" <<END
-<updates><update type="security" status="final"><id>TEST-1</id><title>A fix</title><pkglist><collection>
+<updates><update type="security" status="final"><id>TEST-1</id><title>A fix</title>
+<references>${3:+<reference type="cve" id="$3" href="https://example.org/$3" title="$3"/>}</references><pkglist><collection>
 <package name="$1" epoch="0" version="$2" release="1" arch="noarch"><filename>$1-$2-1.noarch.rpm</filename></package>
 </collection></pkglist></update></updates>
 END
@@ -71,7 +72,7 @@ updates_are_named_and_a_held_one_counts_apart() {
     [ "$MANAGER" = apt ] || return 0
     answers 0 "warning: --security leaves out slow*tools 1 → 2 (security)*slow: not known to be" patch --security --dry-run
     on m1 apt-mark hold tools
-    answers 0 "tools 1 2 security held m1" updates TOOLS
+    answers 0 "tools 1 2 * security held m1" updates TOOLS
     eventually expect "1 0 1 1" pending '"\(.updates) \(.security) \(.held) \(.left_out_security)"'
     answers 0 "1 with security updates" status
     on m1 apt-mark unhold tools
@@ -111,7 +112,7 @@ patch_leaves_evidence_and_a_blocked_update() {
     answers 0 "Z,m1,r*,,slow,2*,3*,succeeded" updates --installed --since "$began" -o csv
     answers 1 "slow 2* 3* m1 incomplete: the history*starts" updates --installed --since 2020-01-01
     expect "r*" jq -r .last_patch.rollout_id <(rollcall node get m1 -o json)
-    [ "$MANAGER" != apt ] || answers 0 "tools 2 3 unclassified blocked m1" updates
+    [ "$MANAGER" != apt ] || answers 0 "tools 2 3 * unclassified blocked m1" updates
 }
 
 query_is_answered_while_a_patch_installs() {
@@ -220,12 +221,12 @@ unfinished_installation_stays_pending() {
     refresh_lists
     touch "$SITE/shared/fail"
     fails 'error processing package slow' install_update slow
-    eventually answers 0 "slow 7 7 unclassified pending m1" updates slow
+    eventually answers 0 "slow 7 7 *unclassified pending m1" updates slow
     package slow 8 missing && ship
     index_packages
     refresh_lists
-    eventually answers 0 "slow 7 8 unclassified blocked m1" updates slow
-    answers 0 "slow 7 7 unclassified pending m1" updates slow
+    eventually answers 0 "slow 7 8 * unclassified blocked m1" updates slow
+    answers 0 "slow 7 7 *unclassified pending m1" updates slow
     rm "$SITE/shared/fail"
     on m1 dpkg --configure -a
     expect_counts "0 0 0"

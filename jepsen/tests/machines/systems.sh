@@ -204,7 +204,7 @@ class Releases(dnf.cli.Command):
         self.cli.demands.success_exit_status = 100
 END
     answers 0 "write 2023.10.1 or latest into /etc/dnf/vars/releasever*no update can be installed" patch --yes --nodes m1
-    eventually answers 0 "system-release 2023.1.1-1 2023.10.1 unclassified held m1" updates --security
+    eventually answers 0 "system-release 2023.1.1-1 2023.10.1 * unclassified held m1" updates --security
     echo latest >"$SITE/m1/etc/dnf/vars/releasever"
     library system-release 2023.10.1
     answers 0 succeeded patch --yes --nodes m1

@@ -29,6 +29,20 @@ with_daemon() {
     after_install="systemctl daemon-reload; systemctl try-restart '$name.service' '$name@*.service' 2>/dev/null || true"
 }
 
+# with_changelog "VERSION TEXT"…: the entries, newest first.
+with_changelog() {
+    local entry
+    if [ "$MANAGER" = apt ]; then
+        for entry; do
+            printf '%s (%s) stable; urgency=high\n\n  * %s\n\n -- Test <root@localhost>  %s\n\n' "$name" "${entry%% *}" "${entry#* }" "$(date -R)"
+        done | gzip | with_file "/usr/share/doc/$name/changelog.Debian.gz"
+    else
+        further_scripts+=$'\n%changelog\n'$(for entry; do
+            printf '* %s Test <root@localhost> - %s-1\n- %s\n\n' "$(date '+%a %b %d %Y')" "${entry%% *}" "${entry#* }"
+        done)
+    fi
+}
+
 # The version as the package manager writes it.
 full_version() {
     if [ "$MANAGER" = apt ]; then echo "$1"; else echo "$1-1"; fi
@@ -84,7 +98,7 @@ install_shipped() {
 # use_dnf "MACHINE…": the machines then have the dnf that their source offers in place of apt.
 use_dnf() {
     local machine packages
-    mapfile -t packages < <(sed -nE 's/^Package: (dnf5?|gnupg)$/\1/p' "$SITE/apt/Packages")
+    mapfile -t packages < <(sed -nE 's/^Package: (dnf5?|dnf-plugins-core|gnupg)$/\1/p' "$SITE/apt/Packages")
     install_from_debian "$1" "${packages[@]}" rpm createrepo-c
     for machine in $1; do
         if [ -e "$SITE/$machine/usr/bin/dnf5" ]; then

@@ -19,7 +19,8 @@ const GATES: [(&str, usize); 9] = [
     // that can't read them. One does so for a missing kernel.
     ("coordinator/server/src", 10),
     // Beside a peer of the previous release, the CLI and `doctor` turn no rollback on, and the CLI names no CA for mail.
-    ("coordinator/cli/src", 4),
+    // It also asks for no refresh, no CVE and no patch of named packages.
+    ("coordinator/cli/src", 7),
     // A plan says that an older agent leaves a release readable.
     ("coordinator/rollout/src/derived", 2),
     // A peer of the previous release can't read the report of a machine's losses or differences, that it lacks systemd,

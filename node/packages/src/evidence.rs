@@ -8,6 +8,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
+use crate::first_offers::{FirstOffer, offers_taken_by};
 use crate::history::Entry;
 use crate::manager::Installed;
 use crate::plan::Change;
@@ -35,6 +36,9 @@ pub struct Installation {
     pub has_failed: bool,
     /// By name.
     pub changes: Vec<Change>,
+    /// What the machine knew about each update, by name.
+    #[serde(default)]
+    pub offers: BTreeMap<String, FirstOffer>,
 }
 
 /// The versions of a run's packages before it. It outlasts a power cut, so the run that finishes the work records all of it.
@@ -80,7 +84,8 @@ impl Baseline {
             let id = since_1970.as_nanos().try_into().unwrap_or(u64::MAX);
             let group = (!folders.is_of_patches()).then(|| folders.group.clone());
             let rollout = entry.occasion.rollout.clone();
-            store_json(&file_of(folder, id), &Installation { id, rollout, group, has_failed, changes })?;
+            let offers = offers_taken_by(&changes, folders);
+            store_json(&file_of(folder, id), &Installation { id, rollout, group, has_failed, changes, offers })?;
             store_text(&folder.join(LAST_ID_FILE), &id.to_string())?;
             records_in(folder)?.iter().rev().skip(MAX_RECORDS).try_for_each(|file| remove_file(file))?;
         }

@@ -11,9 +11,11 @@
 //! - An error is never an empty answer. A missing file, a vanished process and a machine without systemd are no errors.
 
 mod apt;
+mod changelog;
 mod dnf;
 mod error;
 mod evidence;
+mod first_offers;
 mod guarded_run;
 mod history;
 mod installation;
@@ -45,6 +47,7 @@ mod workload;
 
 pub use error::{Error, retry_while_busy};
 pub use evidence::Installation;
+pub use first_offers::FirstOffer;
 pub use history::Occasion;
 pub use manager::{ConfigFile, Lock, Manager, Offer};
 pub use patch::{
@@ -53,6 +56,7 @@ pub use patch::{
     UpdateStatus, Updater, UpdaterBlock, Urgency, Warning, dead_among, kernel_without_initramfs, pending,
     pending_inputs, revive_units, scan_context,
 };
+pub use patch::{CveAnswer, Finding, Verdict, look_up_cve};
 pub use patch::{
     Fallback, KernelTrials, NoFallback, Trial, TrialStage, TrialTerms, UnbootedKernel, present_routes,
     source_address_for,

@@ -8,6 +8,7 @@ use std::time::SystemTime;
 use serde::{Deserialize, Serialize};
 
 use crate::apt::Apt;
+use crate::changelog::Changelogs;
 use crate::dnf::{Dnf, find_dnf};
 use crate::error::{Error, Result};
 use crate::plan::{Change, Pin, Request};
@@ -140,6 +141,9 @@ pub trait Manager {
 
     /// The files and folders that change with the installed packages, the lists and the signal for a reboot.
     fn state_paths(&self) -> Result<Vec<PathBuf>>;
+
+    /// Reads what the packages say about a vulnerability.
+    fn changelogs(&self) -> &dyn Changelogs;
 
     /// The packages for which the distribution asks for a reboot, now or foreseeably after these changes.
     fn reboot_signal(&self, changes: &[Change]) -> Result<Option<Vec<String>>>;

@@ -1,9 +1,24 @@
 //! Shell patterns of names.
 
 use crate::error::{Error, Result};
+use crate::patch::without_architecture;
 
 #[derive(Debug, Default)]
 pub(crate) struct Patterns(Vec<glob::Pattern>);
+
+/// Matches a package by its own name or that of its source, in any case.
+#[derive(Debug, Default)]
+pub(crate) struct PackagePatterns(Patterns);
+
+impl PackagePatterns {
+    pub fn new(patterns: impl IntoIterator<Item = impl AsRef<str>>) -> Result<Self> {
+        Patterns::new(patterns.into_iter().map(|pattern| pattern.as_ref().to_lowercase())).map(Self)
+    }
+
+    pub fn matches(&self, name: &str, source: &str) -> bool {
+        [name, without_architecture(name), source].into_iter().any(|name| self.0.matches(&name.to_lowercase()))
+    }
+}
 
 /// Checks shell patterns of packages or units.
 ///

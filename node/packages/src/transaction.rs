@@ -210,6 +210,7 @@ impl Transactions {
         if plan.no_way_back.is_some() && !self.manager.lock(None).and_then(|_lock| self.is_current(&plan))? {
             return Err(Error::Busy("the installed packages have changed during the check".to_owned()));
         }
+        self.note_planned_offers(&plan.changes, None);
         store_json(&self.folders.records.join(PLAN_FILE), &plan)?;
         self.folders.forget_script_effects()?;
         Ok(plan)

@@ -1,5 +1,6 @@
 //! What waits for a patch on a machine, and what a step has installed.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::PatchChange;
@@ -64,6 +65,8 @@ pub struct InstallationReport {
     pub at: Duration,
     /// The run has failed after these changes.
     pub has_failed: bool,
-    /// They have no class.
+    /// Only those in `offered_since` have a class.
     pub changes: Vec<PatchChange>,
+    /// When each package's new version was first offered, in seconds since 1970.
+    pub offered_since: BTreeMap<String, i64>,
 }

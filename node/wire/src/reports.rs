@@ -170,7 +170,9 @@ pub fn pending_updates(pending: PendingUpdates) -> v1::PendingUpdates {
 
 fn installation(report: InstallationReport) -> v1::Installation {
     let seconds = report.at.as_secs().try_into().unwrap_or(i64::MAX);
+    let offer = |(name, seconds)| (name, prost_types::Timestamp { seconds, nanos: 0 });
     v1::Installation {
+        offered_since: report.offered_since.into_iter().map(offer).collect(),
         id: report.id,
         part: report.part,
         rollout_id: report.rollout,

@@ -117,6 +117,7 @@ pub fn patch_rules(query: &v1::PatchQuery) -> Result<PatchRules, OrderError> {
     };
     Ok(PatchRules {
         is_security_only: wire.security,
+        packages: wire.packages,
         exclude: wire.exclude,
         reboot,
         no_restart: wire.no_restart,
@@ -168,6 +169,7 @@ pub fn patch_plan(plan: PatchPlan) -> v1::PatchPlan {
         failed_scripts: plan.failed_scripts.0,
         put_off: plan.put_off.0.iter().map(|text| mask_secrets(text)).collect(),
         differences: plan.differences.0,
+        matched_patterns: plan.matched_patterns.0,
         new_config_files: plan.new_config_files.0,
         dead_sources: plan.dead_sources.0.iter().map(|text| mask_secrets(text)).collect(),
         more_changes: plan.more_changes,

@@ -293,6 +293,9 @@ features! {
         TypedConcerns,
         /// A patch's turn outlasts the trial of a kernel. After a fallback, only that kernel is suspect, and it counts as missing.
         KernelTrials,
+        /// A patch can name its packages. Agents refresh their lists and look up a CVE on request, and an installation records
+        /// each update's class and first offer.
+        UrgentFixes,
     }
 }
 

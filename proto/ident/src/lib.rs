@@ -11,6 +11,7 @@
 mod accepted;
 mod access;
 mod calendar;
+mod cve;
 mod databases;
 mod endpoint;
 mod escape;
@@ -48,6 +49,7 @@ mod written;
 pub use accepted::{Acceptance, Accepted};
 pub use access::{KeyId, Pattern, SecretHash, UserName};
 pub use calendar::{Day, Days, Length, StartTime, Week};
+pub use cve::CveId;
 pub use databases::{has_database_pack, is_database};
 pub use endpoint::{Endpoint, EndpointError};
 pub use escape::escape_controls;

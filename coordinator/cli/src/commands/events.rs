@@ -118,6 +118,12 @@ pub async fn run(args: EventsArgs, app: &App) -> Outcome {
     }
 }
 
+/// The last revision before the events since this time.
+pub async fn revision_before(time: Timestamp, app: &App) -> Result<u64, Failure> {
+    let recent = search_recent(0, &Filter { not_before: Some(time), ..Filter::default() }, usize::MAX, app).await?;
+    Ok(recent.items.first().map_or(recent.revision, |first| first.revision.saturating_sub(1)))
+}
+
 /// Reads whole pages until it has `wanted` events. Also returns whether it passed an event that was too old.
 async fn fetch(since: u64, filter: &Filter, wanted: usize, app: &App) -> Result<(List<EventView>, bool), Failure> {
     let mut list = List { revision: since, items: Vec::new() };

@@ -56,6 +56,7 @@ pub struct Script {
     /// The node that `Get` and `List` know.
     pub node: Node,
     pub condition: String,
+    pub feature_level: u32,
     /// Why the rollout has ended.
     pub end: Option<String>,
     /// Options of all writes, in order.
@@ -108,6 +109,7 @@ impl Fake {
             events: samples::events(),
             audit: samples::audit(),
             condition: "serving".to_owned(),
+            feature_level: 1,
             ..Script::default()
         }));
         let runtime = Runtime::new().unwrap();
@@ -415,7 +417,7 @@ impl ClusterService for Service {
             cluster_id: "c1000000-0000-4000-8000-000000000001".to_owned(),
             revision: REVISION,
             now: samples::ago(0),
-            feature_level: 1,
+            feature_level: script.feature_level,
             leader_peer_id: 1,
             answering_peer_id: 2,
             peers: samples::peers(),

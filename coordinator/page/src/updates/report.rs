@@ -3,13 +3,26 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
+use prost_types::Timestamp;
 use rollcall_ident::{StableSort as _, natural_key};
 use rollcall_proto::v1;
 
 use super::{Doubt, csv_line, pending_in_words};
-use crate::parts::words::counted;
+use crate::parts::words::{counted, duration, in_utc};
 
-const CSV_HEADER: [&str; 9] = ["node", "package", "source", "installed", "offered", "class", "status", "units", "note"];
+const CSV_HEADER: [&str; 11] = [
+    "node",
+    "package",
+    "source",
+    "installed",
+    "offered",
+    "class",
+    "status",
+    "units",
+    "note",
+    "offered_since",
+    "lists_refreshed_at",
+];
 
 /// The pending updates of many machines.
 #[derive(Debug, Default)]
@@ -31,8 +44,16 @@ pub struct MachineUpdates {
     pub doubt: Option<Doubt>,
     /// The packages that its list leaves out.
     pub more_count: u32,
-    /// The places of its updates in the report.
-    places: Vec<u32>,
+    /// The age of its package lists in seconds, if it has any.
+    pub lists_age: Option<u64>,
+    /// Why the refresh that was asked for has failed.
+    pub refresh_problems: Vec<String>,
+    /// The answer to a query for a CVE.
+    pub cve: Option<v1::CveAnswer>,
+    /// The places of its updates in the report, each with the second of its first offer.
+    places: Vec<(u32, Option<i64>)>,
+    /// Those of the matching packages that have no such update.
+    installed_places: Vec<u32>,
 }
 
 /// One update, with the machines that lack it.
@@ -42,6 +63,16 @@ pub struct PackageRow<'a> {
     pub update: &'a v1::PackageUpdate,
     /// The names of the machines.
     pub nodes: Vec<&'a str>,
+    /// When the first of them was offered it.
+    pub offered_since: Option<Timestamp>,
+}
+
+fn timestamp(seconds: i64) -> Timestamp {
+    Timestamp { seconds, nanos: 0 }
+}
+
+fn csv_time(at: Option<Timestamp>) -> String {
+    in_utc(at, "%FT%TZ")
 }
 
 /// An update's status for people. A version that the cluster bars is not pending.
@@ -75,6 +106,9 @@ impl MachineUpdates {
         match self.answer.answer.as_str() {
             "silent" => Some("its agent does not report on system packages".to_owned()),
             "counted" => Some("the names need the rights to patch it".to_owned()),
+            "named" if !self.refresh_problems.is_empty() => {
+                Some(format!("its refresh has failed: {}", self.refresh_problems.join("; ")))
+            }
             "named" if self.more_count > 0 => {
                 Some(format!("{} more packages don't fit into its answer", self.more_count))
             }
@@ -93,13 +127,39 @@ impl MachineUpdates {
 impl UpdateReport {
     /// Adds an answer. `now` is in seconds since 1970.
     pub fn add(&mut self, mut answer: v1::NodeUpdates, now: i64) {
-        let v1::UpdateList { counts, packages, more_packages, matched_patterns, .. } =
-            answer.list.take().unwrap_or_default();
+        let v1::UpdateList {
+            counts,
+            packages,
+            more_packages,
+            matched_patterns,
+            without_update,
+            refresh_problems,
+            cve,
+            ..
+        } = answer.list.take().unwrap_or_default();
         self.matched_patterns.extend(matched_patterns);
-        let places = packages.into_iter().map(|update| self.place_of(update)).collect();
+        let dated_place = |mut update: v1::PackageUpdate| {
+            // Each machine has its own date.
+            let since = update.offered_since.take().map(|at| at.seconds);
+            (self.place_of(update), since)
+        };
+        let places = packages.into_iter().map(dated_place).collect();
+        let installed_places = without_update.into_iter().map(|package| self.place_of(package)).collect();
+        let refreshed_at = counts.as_ref().and_then(|counts| counts.lists_refreshed_at);
+        let lists_age = refreshed_at.map(|at| u64::try_from(now.saturating_sub(at.seconds)).unwrap_or(0));
         let doubt = counts.as_ref().and_then(|counts| Doubt::about(counts, answer.away, now));
         let doubt = doubt.or((answer.answer == "unanswered").then_some(Doubt::NoAnswer));
-        self.machines.push(MachineUpdates { answer, counts, doubt, more_count: more_packages, places });
+        self.machines.push(MachineUpdates {
+            answer,
+            counts,
+            doubt,
+            more_count: more_packages,
+            lists_age,
+            refresh_problems,
+            cve,
+            places,
+            installed_places,
+        });
     }
 
     fn place_of(&mut self, update: v1::PackageUpdate) -> u32 {
@@ -124,16 +184,53 @@ impl UpdateReport {
 
     /// The updates of one of them.
     pub fn updates_of<'a>(&'a self, machine: &'a MachineUpdates) -> impl Iterator<Item = &'a v1::PackageUpdate> {
-        machine.places.iter().map(|place| &*self.updates[*place as usize])
+        machine.places.iter().map(|(place, _)| &*self.updates[*place as usize])
+    }
+
+    /// Its packages that the query's patterns match, and that have no such update, as `NAME VERSION`.
+    #[must_use]
+    pub fn installed_on(&self, machine: &MachineUpdates) -> Vec<String> {
+        let packages = machine.installed_places.iter().map(|place| &self.updates[*place as usize]);
+        packages.map(|package| format!("{} {}", package.name, package.installed)).collect()
+    }
+
+    /// Such as `the package lists are 3h to 9h20m old`. `None` if no machine has named its packages by any lists.
+    #[must_use]
+    pub fn lists_age_in_words(&self) -> Option<String> {
+        let ages = || self.machines.iter().filter(|machine| machine.is_named()).filter_map(|machine| machine.lists_age);
+        let in_words = |seconds: u64| match seconds / 60 {
+            0 => "less than 1m".to_owned(),
+            minutes => duration(minutes.saturating_mul(60_000)),
+        };
+        let mut range = vec![in_words(ages().min()?), in_words(ages().max()?)];
+        range.dedup();
+        Some(format!("the package lists are {} old", range.join(" to ")))
     }
 
     /// The security updates first, and then by name.
     #[must_use]
     pub fn by_package(&self) -> Vec<PackageRow<'_>> {
-        let mut rows: Vec<_> = self.updates.iter().map(|update| PackageRow { update, nodes: Vec::new() }).collect();
+        self.rows(|machine| machine.places.clone())
+    }
+
+    /// The packages that the query's patterns match, with the machines on which they have no such update.
+    #[must_use]
+    pub fn without_update(&self) -> Vec<PackageRow<'_>> {
+        self.rows(|machine| machine.installed_places.iter().map(|place| (*place, None)).collect())
+    }
+
+    fn rows(&self, places_of: fn(&MachineUpdates) -> Vec<(u32, Option<i64>)>) -> Vec<PackageRow<'_>> {
+        let mut rows: Vec<_> =
+            self.updates.iter().map(|update| PackageRow { update, nodes: Vec::new(), offered_since: None }).collect();
         for machine in &self.machines {
-            machine.places.iter().for_each(|place| rows[*place as usize].nodes.push(&machine.answer.node_name));
+            for (place, since) in places_of(machine) {
+                let row = &mut rows[place as usize];
+                row.nodes.push(&machine.answer.node_name);
+                row.offered_since =
+                    row.offered_since.into_iter().chain(since.map(timestamp)).min_by_key(|at| at.seconds);
+            }
         }
+        rows.retain(|row| !row.nodes.is_empty());
         rows.stable_sort_by_key(|PackageRow { update, .. }| {
             let update = *update;
             (
@@ -173,20 +270,28 @@ impl UpdateReport {
 
     fn csv_of(&self, machine: &MachineUpdates) -> String {
         let (node, gap) = (machine.answer.node_name.as_str(), machine.gap());
+        let refreshed_at = csv_time(machine.counts.as_ref().and_then(|counts| counts.lists_refreshed_at));
         if machine.places.is_empty() {
             let counts = machine.counts.as_ref().filter(|_| !machine.is_named());
             let counts = counts.map(|counts| pending_in_words(counts, machine.doubt));
             let counts = counts.filter(|words| !words.starts_with("unknown, because"));
             let status = if gap.is_some() { "unknown" } else { "none" };
-            let note = gap.into_iter().chain(counts).chain(machine.owed()).collect::<Vec<_>>().join("; ");
-            return csv_line([node, "", "", "", "", "", status, "", &note]);
+            let installed = Some(self.installed_on(machine)).filter(|packages| !packages.is_empty());
+            let installed = installed.map(|packages| format!("installed: {}", packages.join(", ")));
+            let note =
+                gap.into_iter().chain(counts).chain(machine.owed()).chain(installed).collect::<Vec<_>>().join("; ");
+            return csv_line([node, "", "", "", "", "", status, "", &note, "", &refreshed_at]);
         }
-        let line =
-            |v1::PackageUpdate { name, source, installed, offered, class, status, units, barred, .. }: &v1::PackageUpdate| {
-                let notes: Vec<&str> = gap.as_deref().into_iter().chain([barred.as_str()]).filter(|note| !note.is_empty()).collect();
-                csv_line([node, name, source, installed, offered, class, status, &units.join(" "), &notes.join("; ")])
-            };
-        self.updates_of(machine).map(line).collect()
+        let line = |(place, since): &(u32, Option<i64>)| {
+            let v1::PackageUpdate { name, source, installed, offered, class, status, units, barred, .. } =
+                &*self.updates[*place as usize];
+            let notes = gap.as_deref().into_iter().chain([barred.as_str()]).filter(|note| !note.is_empty());
+            let note = Vec::from_iter(notes).join("; ");
+            let units = units.join(" ");
+            let since = csv_time(since.map(timestamp));
+            csv_line([node, name, source, installed, offered, class, status, &units, &note, &since, &refreshed_at])
+        };
+        machine.places.iter().map(line).collect()
     }
 }
 

@@ -5,7 +5,7 @@ use rollcall_proto::v1;
 
 use crate::parts::filters;
 use crate::parts::patch::last_patch;
-use crate::parts::words::{brief, counted, node_link, node_links, plain, spaced};
+use crate::parts::words::{brief, counted, in_utc, node_link, node_links, plain, spaced};
 use crate::route::{Route, ViewName, number};
 use crate::{MachineUpdates, Problem, UpdateReport, update_status};
 
@@ -66,6 +66,7 @@ pub(super) fn draw(
         @for (gap, nodes) in gaps.iter().take(MAX_GAPS) { p.note.warn { "Incomplete for " (some_nodes(nodes)) ": " (brief(gap)) } }
         @if gaps.len() > MAX_GAPS { p.note.warn { "Incomplete for more machines. The download names all." } }
         @for pattern in report.unmatched(patterns) { p.note.warn { "No machine that has answered has a package " (plain(pattern)) "." } }
+        @if let Some(age) = report.lists_age_in_words() { p #lists { "As of now, " (age) ". " code { "rollcall updates --refresh" } " asks the sources." } }
         @if by == "package" { (by_package(route, report, from, gaps.is_empty())) } @else { (by_machine(route, report, from)) }
         p {
             a href={ "./" (DOWNLOAD) "?" (route.filters()) } download { "Download as CSV" }
@@ -76,14 +77,17 @@ pub(super) fn draw(
 }
 
 fn by_package(route: &Route, report: &UpdateReport, from: u32, is_complete: bool) -> Html {
-    let all = report.by_package();
+    let updates = report.by_package();
+    let has_updates = !updates.is_empty();
+    let all = Vec::from_iter(updates.into_iter().chain(report.without_update()));
     let (rows, range) = page_of(&all, from);
     html! {
-        @if rows.is_empty() {
+        @if !has_updates {
             p.empty { @if is_complete { "No such update is pending." } @else { "No such update is known." } }
-        } @else {
+        }
+        @if !rows.is_empty() {
             table {
-                thead { tr { th { "Package" } th { "Installed" } th { "Offered" } th { "Class" } th { "Status" } th { "Machines" } } }
+                thead { tr { th { "Package" } th { "Installed" } th { "Offered" } th { "Since" } th { "Class" } th { "Status" } th { "Machines" } } }
                 tbody {
                     @for row in rows {
                         @let v1::PackageUpdate { name, installed, offered, class, status, units, barred, .. } = row.update;
@@ -91,8 +95,9 @@ fn by_package(route: &Route, report: &UpdateReport, from: u32, is_complete: bool
                             td { (brief(name)) }
                             td { (brief(installed)) }
                             td { @if !offered.is_empty() { span.narrow { "→ " } (brief(offered)) } }
+                            td { @if row.offered_since.is_some() { span.narrow { "since " } (in_utc(row.offered_since, "%F")) } }
                             td { @if class == "security" { strong { (class) } } @else { (brief(class)) } }
-                            td { (brief(&spaced(update_status(status, barred)))) @if !units.is_empty() { div.soft { (brief(&units.join(", "))) } } }
+                            td { @if status.is_empty() { "no such update" } @else { (brief(&spaced(update_status(status, barred)))) } @if !units.is_empty() { div.soft { (brief(&units.join(", "))) } } }
                             td.main { (some_nodes(&row.nodes)) }
                         }
                     }

@@ -35,7 +35,7 @@ async fn each_machine_names_its_updates_or_the_reason_why_it_does_not() {
     let unmanaged = Session::open(&host.address, Identity::new(4, "web.default").hello()).await.unwrap();
     unmanaged.beat();
 
-    let query = Some(v1::UpdatesQuery { packages: vec!["openssl".to_owned()], security: true, is_current: false });
+    let query = Some(v1::UpdatesQuery { packages: vec!["openssl".to_owned()], security: true, ..Default::default() });
     let request = v1::UpdatesRequest { query: query.clone(), ..Default::default() };
     let mut stream = ViewServiceClient::new(asked.channel().await).updates(request).await.unwrap().into_inner();
     let packages = vec![v1::PackageUpdate { name: "libssl3".to_owned(), ..Default::default() }];
@@ -154,7 +154,12 @@ async fn installation_enters_the_history_once_and_does_not_make_its_machine_patc
         ..Default::default()
     };
     let failed = v1::Installation { failed: true, ..part(8, 0) };
-    let upgrade = v1::Installation { group: "web.default".to_owned(), ..part(9, 0) };
+    let upgrade = v1::Installation {
+        group: "web.default".to_owned(),
+        changes: vec![v1::PatchChange { class: "security".into(), ..change.clone() }],
+        offered_since: [("libssl3".to_owned(), prost_types::Timestamp { seconds: 999_000_000, nanos: 0 })].into(),
+        ..part(9, 0)
+    };
     for installation in [part(7, 0), part(7, 1), part(7, 0), part(7, 1), part(7, 2), failed.clone(), upgrade.clone()] {
         assert_eq!(sessions[0].report(report::Kind::Installed(installation)).await.refusal, "");
     }
@@ -165,7 +170,34 @@ async fn installation_enters_the_history_once_and_does_not_make_its_machine_patc
     let events = listed.unwrap().into_inner().events;
     assert!(events.iter().any(|event| event.message == "web-1 installed libssl3 1 → 2, and then failed"));
     assert!(events.iter().any(|event| event.feature_level == 8));
-    let recorded: Vec<_> = events.into_iter().filter_map(|event| event.installation).collect();
+    let installed = events.into_iter().filter(|event| event.kind == "packages_installed");
+    let recorded: Vec<_> = installed.filter_map(|event| event.installation).collect();
     assert_eq!(recorded, [part(7, 0), part(7, 1), part(7, 2), failed, upgrade]);
     assert_eq!(peer.node("web-1").await.last_patch, None);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn refresh_and_cve_reach_only_an_agent_that_knows_them() {
+    let cluster = Cluster::steady(2).await;
+    let mut sessions = members(&cluster.peers[1], 2).await;
+    for (session, agent_level) in sessions.iter_mut().zip([rollcall_ident::FEATURE_LEVEL, 10]) {
+        let sequence = Some(v1::SequenceReport { number: 1, agent_level, ..Default::default() });
+        session.report(report::Kind::Machine(v1::MachineReport { lock: None, sequence })).await;
+    }
+    let mut views = ViewServiceClient::new(cluster.peers[0].channel().await);
+    let of_cve = |id: &str| Some(v1::UpdatesQuery { cve: id.to_owned(), ..Default::default() });
+    for (query, refresh) in [(of_cve(""), true), (of_cve("cve-2026-1234"), false)] {
+        let request = v1::UpdatesRequest { query: query.clone(), refresh, ..Default::default() };
+        let mut stream = views.updates(request).await.unwrap().into_inner();
+        let heard = answer(&mut sessions[0], Some(v1::UpdateList::default())).await;
+        assert_eq!((heard.updates, heard.refresh), (query, refresh));
+        let mut answers = BTreeMap::new();
+        while let Some(v1::NodeUpdates { node_name, answer, problem, .. }) = stream.message().await.unwrap() {
+            answers.insert(node_name, format!("{answer} {problem}"));
+        }
+        assert_eq!(answers["web-1"], "named ");
+        assert!(answers["web-2"].starts_with("unanswered its agent is older than version 0.8"), "{answers:?}");
+    }
+    let mistyped = views.updates(v1::UpdatesRequest { query: of_cve("CVE-26"), ..Default::default() }).await;
+    assert_eq!(mistyped.unwrap_err().code(), tonic::Code::InvalidArgument);
 }

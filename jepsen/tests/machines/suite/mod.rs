@@ -1,5 +1,6 @@
 //! Tests on Debian machines with systemd: the pages that install packages, and the scripts in `jepsen/tests/machines`.
 
+mod cve;
 mod earlier_release;
 mod estate;
 mod exclusive;

@@ -9,6 +9,7 @@ use rollcall_steps::{InstallationReport, PatchChange, Report, ReportReply};
 use tokio::sync::oneshot;
 
 use crate::context::node::NodeContext;
+use crate::duties::task::class_of;
 
 /// BOUND: the changes in one report, and so in one event.
 const MAX_CHANGES: usize = 50;
@@ -44,11 +45,13 @@ async fn report_all(node: &NodeContext, folder: &Path) -> Result<(), String> {
 }
 
 fn report_of(record: &Installation, part: u32, changes: &[Change]) -> InstallationReport {
+    let offer_of = |change: &Change| record.offers.get(&change.name);
+    let date = |change: &Change| Some((change.name.clone(), offer_of(change)?.since));
     let change = |change: &Change| PatchChange {
         name: change.name.clone(),
         from: change.from.clone().unwrap_or_default(),
         to: change.to.clone().unwrap_or_default(),
-        class: String::new(),
+        class: offer_of(change).map_or("", |offer| class_of(Some(&offer.urgency))).to_owned(),
     };
     InstallationReport {
         id: record.id,
@@ -58,5 +61,6 @@ fn report_of(record: &Installation, part: u32, changes: &[Change]) -> Installati
         at: Duration::from_nanos(record.id),
         has_failed: record.has_failed,
         changes: changes.iter().map(change).collect(),
+        offered_since: changes.iter().filter_map(date).collect(),
     }
 }

@@ -2,6 +2,7 @@
 
 mod archives;
 mod cache;
+mod changelogs;
 mod contents;
 mod copies;
 mod dead_sources;
@@ -25,6 +26,7 @@ use std::time::SystemTime;
 
 use rollcall_ident::compare_dpkg_with_epochs;
 
+use crate::changelog::Changelogs;
 use crate::error::{ABOUT_A_REMOVAL, Error, Result};
 use crate::manager::{ConfigFile, Installed, Lock, Manager, Offer, Scripts};
 use crate::plan::{Change, Pin, Request, listed};
@@ -272,6 +274,10 @@ impl Manager for Apt {
     fn state_paths(&self) -> Result<Vec<PathBuf>> {
         let others = [reboots::REBOOT_FILE, "/etc/apt/preferences", "/etc/apt/preferences.d"].map(PathBuf::from);
         Ok([self.admin.join("status"), self.lists.clone()].into_iter().chain(others).collect())
+    }
+
+    fn changelogs(&self) -> &dyn Changelogs {
+        self
     }
 
     fn reboot_signal(&self, changes: &[Change]) -> Result<Option<Vec<String>>> {

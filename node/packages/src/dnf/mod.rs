@@ -1,6 +1,7 @@
 //! dnf and rpm. An installed rpm can't be rebuilt, so the way back needs it in a repository or a cache.
 
 mod architecture;
+mod changelogs;
 mod contents;
 mod copies;
 mod dead_sources;
@@ -31,6 +32,7 @@ pub(crate) use self::generation::find_dnf;
 use self::installation::run_with_scripts;
 use self::release_lock::{RELEASE_PACKAGE, ReleaseLock};
 pub(crate) use self::script_failures::passed_script_failures;
+use crate::changelog::Changelogs;
 use crate::error::{ABOUT_A_REMOVAL, Error, Result};
 use crate::manager::{Installed, Lock, Manager, Offer, Scripts};
 use crate::patch::Urgency;
@@ -270,6 +272,10 @@ impl Manager for Dnf {
             .chain(updates::list_folders()?)
             .chain([release_lock::note_in(&self.shelves())])
             .collect())
+    }
+
+    fn changelogs(&self) -> &dyn Changelogs {
+        self
     }
 
     fn reboot_signal(&self, changes: &[Change]) -> Result<Option<Vec<String>>> {

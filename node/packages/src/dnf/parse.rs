@@ -83,17 +83,19 @@ pub(super) fn builds(output: &str, native: &str) -> Vec<Build> {
     output.lines().filter_map(found).collect()
 }
 
-/// The builds that the security advisories in `dnf updateinfo list` name, as `NAME-[EPOCH:]VERSION-RELEASE.ARCHITECTURE`.
+/// Reads `NAME-[EPOCH:]VERSION-RELEASE.ARCHITECTURE`.
+pub(super) fn build_named(word: &str, native: &str) -> Option<Build> {
+    let (rest, architecture) = word.rsplit_once('.')?;
+    let (name, version) = rest.split_at(rest.rmatch_indices('-').nth(1)?.0);
+    build(name, architecture, &version[1..], "", native)
+}
+
+/// The builds that the security advisories in `dnf updateinfo list` name.
 pub(super) fn security_fixes(output: &str, native: &str) -> Vec<Build> {
-    let named = |word: &str| {
-        let (rest, architecture) = word.rsplit_once('.')?;
-        let (name, version) = rest.split_at(rest.rmatch_indices('-').nth(1)?.0);
-        build(name, architecture, &version[1..], "", native)
-    };
     let fix = |line: &str| {
         let mut words = line.split_whitespace().skip(1);
         words.next().filter(|kind| *kind == "security" || kind.ends_with("/Sec."))?;
-        words.find_map(named)
+        words.find_map(|word| build_named(word, native))
     };
     output.lines().filter_map(fix).collect()
 }

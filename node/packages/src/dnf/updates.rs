@@ -38,7 +38,7 @@ fn query(arguments: &[&str], asker: Asker) -> Result<Ended> {
     }
 }
 
-fn list_upgrades(arguments: &[&str], asker: Asker) -> Result<String> {
+pub(super) fn list_upgrades(arguments: &[&str], asker: Asker) -> Result<String> {
     let ended = query(arguments, asker)?;
     if ended.is_ok() || ended.code == Some(HAS_UPDATES) {
         return Ok(ended.text);

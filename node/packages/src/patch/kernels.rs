@@ -121,6 +121,15 @@ impl Kernels {
         self.is_container || !self.images.contains_key(&self.running)
     }
 
+    pub fn releases(&self) -> impl Iterator<Item = &String> {
+        self.images.keys()
+    }
+
+    /// Whether another build of the running release was installed after the boot.
+    pub fn is_running_replaced(&self) -> bool {
+        self.images.get(&self.running).is_some_and(|image| image.is_new)
+    }
+
     /// Whether a person has chosen the boot loader's entry.
     pub fn has_own_default(&self) -> bool {
         !matches!(self.choice, Choice::Newest(_))

@@ -23,6 +23,7 @@ mod boot_loader;
 mod config_files;
 mod copies;
 mod coverage;
+mod cve;
 mod installation;
 mod kernels;
 mod notes;
@@ -45,6 +46,7 @@ mod warnings;
 mod wish;
 
 pub use coverage::Coverage;
+pub use cve::{CveAnswer, Finding, Verdict, look_up_cve};
 pub use kernels::kernel_without_initramfs;
 pub use outcome::{LeftOut, Omission, PatchCheck, PatchPlan, RebootCause, Urgency};
 pub(crate) use owed::Owed;

@@ -19,6 +19,8 @@ pub struct PatchPlan {
     pub urgencies: BTreeMap<String, Urgency>,
     /// The updates that it does not install.
     pub left_out: Vec<LeftOut>,
+    /// Those of the wish's `packages` that match an installed one.
+    pub matched_patterns: Vec<String>,
     /// The units that use replaced files already, or that an earlier patch still owes a restart.
     pub stale_units: Vec<String>,
     /// The units that need a restart afterwards, and those that restart with them. The caller's own units are among them.

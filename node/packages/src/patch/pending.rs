@@ -17,7 +17,7 @@ use super::wish::RestartRules;
 use crate::error::Result;
 use crate::known_sources::dead_source_mark;
 use crate::manager::{Installed, Manager, Package, detect, detect_if_any};
-use crate::patterns::Patterns;
+use crate::patterns::PackagePatterns;
 use crate::plan::Pin;
 use crate::processes::{Processes, ReplacedFiles, Users, without_usr};
 use crate::transaction::Folders;
@@ -31,6 +31,10 @@ pub struct Pending {
     pub updates: Vec<Update>,
     /// Every installed package, with the name of its source package.
     pub sources: BTreeMap<String, String>,
+    /// The version of every installed package.
+    pub versions: BTreeMap<String, String>,
+    /// When each of the `updates` was first offered, by its [`Pin`] as text. [`Self::note_offers`] fills it.
+    pub offered_since: BTreeMap<String, i64>,
     /// The units that need a restart, and may get one.
     pub stale_units: Vec<String>,
     /// The units that need one, but must not get one.
@@ -97,12 +101,8 @@ impl Pending {
     /// # Errors
     /// It is no pattern.
     pub fn packages_like(&self, pattern: &str) -> Result<BTreeSet<&str>> {
-        let pattern = Patterns::new([pattern.to_lowercase()])?;
-        let is_match = |name: &str| {
-            let short = name.split_once(':').map_or_else(|| crate::dnf::split_name(name).0, |(short, _)| short);
-            [name, short].into_iter().any(|name| pattern.matches(&name.to_lowercase()))
-        };
-        let installed = self.sources.iter().filter(|(name, source)| is_match(name) || is_match(source));
+        let pattern = PackagePatterns::new([pattern])?;
+        let installed = self.sources.iter().filter(|(name, source)| pattern.matches(name, source));
         // A replaced file without a package may be that of any.
         let orphans = self.updates.iter().map(|update| &update.name).filter(|name| name.starts_with('/'));
         Ok(installed.map(|(name, _)| name).chain(orphans).map(String::as_str).collect())
@@ -139,6 +139,8 @@ pub fn pending(folders: &Folders, spared: &[String]) -> Result<Pending> {
     Ok(Pending {
         updates,
         sources: installed.0.iter().map(|(name, package)| (name.clone(), package.source_name().to_owned())).collect(),
+        versions: installed.0.iter().map(|(name, package)| (name.clone(), package.version.clone())).collect(),
+        offered_since: BTreeMap::new(),
         reboot: reboot.or_else(|| needs.reboot_cause()),
         processes: needs.restarted.iter().chain(&needs.listed).filter_map(process_of).collect(),
         stale_units: needs.restarted.into_iter().collect(),
@@ -196,7 +198,7 @@ fn unfinished_packages(installed: &Installed, newer: &[Update]) -> Vec<Update> {
 }
 
 /// The version that a patch would take or leave out, and a security update beyond it that the machine's rules keep back.
-fn versions_to_name(newest_first: &[Newer]) -> Vec<&Newer> {
+pub(super) fn versions_to_name(newest_first: &[Newer]) -> Vec<&Newer> {
     let with = |standing: Standing| newest_first.iter().find(|newer| newer.standing == standing);
     let next = with(Standing::Offered).or(with(Standing::Phased)).or(with(Standing::Held));
     let fix = newest_first.iter().rfind(|newer| newer.urgency == Urgency::Security);
@@ -213,7 +215,7 @@ fn unbooted_kernel(manager: &dyn Manager, installed: &Installed, release: &str) 
 }
 
 /// The packages whose replaced files the units still use. The package manager is asked once for each.
-fn replaced_packages(
+pub(super) fn replaced_packages(
     manager: &dyn Manager,
     installed: &Installed,
     stale: &Users,

@@ -19,7 +19,7 @@ use crate::evidence::Baseline;
 use crate::history::History;
 use crate::known_sources::note_dead_source;
 use crate::manager::Installed;
-use crate::patterns::Patterns;
+use crate::patterns::{PackagePatterns, Patterns};
 use crate::plan::{Change, Pin, Plan, Protected, Request};
 use crate::platform::{is_other_release, platform};
 use crate::processes::{Processes, own_unit};
@@ -81,9 +81,20 @@ impl Transactions {
         } else {
             self.keep_way_forward(&patch.plan.changes)?;
         }
+        if wish.rollback.is_none() {
+            self.note_planned_offers(&patch.plan.changes, Some(&patch.urgencies));
+        }
         store_json(&self.folders.records.join(PLAN_FILE), &patch.plan)?;
         store_json(&self.folders.records.join(PATCH_FILE), &patch)?;
         Ok(patch)
+    }
+
+    /// Refreshes the lists as a patch that keeps going does. Returns the message of each source that could not be read.
+    ///
+    /// # Errors
+    /// No source has answered, or another program keeps the lists locked.
+    pub fn refresh_lists(&self) -> Result<Vec<String>> {
+        self.refresh_for(&PatchWish { skips_dead_sources: true, ..PatchWish::default() })
     }
 
     /// Removes the downloads of a prepared patch, unless its installation has begun and needs them.
@@ -171,6 +182,7 @@ impl Transactions {
             plan,
             urgencies,
             left_out,
+            matched_patterns: matched_patterns(wish, installed)?,
             basis,
             has_fresh_lists,
             dead_sources,
@@ -215,6 +227,7 @@ impl Transactions {
         };
         let selector = Selector {
             wish,
+            named: PackagePatterns::new(&wish.packages)?,
             excluded: Patterns::new(&wish.exclude)?,
             installed,
             updates: &updates,
@@ -357,6 +370,17 @@ impl Transactions {
         patch.warnings.extend(warnings);
         Ok(())
     }
+}
+
+fn matched_patterns(wish: &PatchWish, installed: &Installed) -> Result<Vec<String>> {
+    let mut matched = Vec::new();
+    for text in &wish.packages {
+        let pattern = PackagePatterns::new([text])?;
+        if installed.0.iter().any(|(name, package)| pattern.matches(name, package.source_name())) {
+            matched.push(text.clone());
+        }
+    }
+    Ok(matched)
 }
 
 fn advice_on_full_boot(wish: &PatchWish, kept_kernels: &[String]) -> String {

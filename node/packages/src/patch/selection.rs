@@ -8,7 +8,7 @@ use super::outcome::{LeftOut, Omission, Urgency};
 use super::wish::PatchWish;
 use crate::error::{Error, Result};
 use crate::manager::Installed;
-use crate::patterns::Patterns;
+use crate::patterns::{PackagePatterns, Patterns};
 use crate::plan::{Change, Pin, listed};
 use crate::updates::{Newer, Standing, Updates};
 
@@ -18,6 +18,8 @@ pub(super) type Solver<'a> = &'a dyn Fn(&[Pin]) -> Result<Vec<Change>>;
 /// What a patch's changes are chosen from.
 pub(super) struct Selector<'a> {
     pub wish: &'a PatchWish,
+    /// The wish's `packages`.
+    pub named: PackagePatterns,
     pub excluded: Patterns,
     pub installed: &'a Installed,
     pub updates: &'a Updates,
@@ -66,7 +68,14 @@ impl Selector<'_> {
             search.changes = self.attempt(&search.accepted)?.map_err(failure)?;
         }
         search.changes.stable_sort_by(|left, right| left.name.cmp(&right.name));
-        Ok(Selection { left_out: self.left_out(&search), changes: search.changes, ..Selection::default() })
+        let mut left_out = self.left_out(&search);
+        left_out.retain(|update| self.is_asked_for(&update.name));
+        Ok(Selection { left_out, changes: search.changes, ..Selection::default() })
+    }
+
+    /// Any other package moves only as a dependency.
+    fn is_asked_for(&self, name: &str) -> bool {
+        self.wish.packages.is_empty() || self.named.matches(name, self.installed.source_of(name))
     }
 
     fn source_of(&self, pin: &Pin) -> Option<&String> {
@@ -160,6 +169,7 @@ impl Selector<'_> {
         self.wish.versions.iter().flatten().filter(|pin| {
             let is_ahead = |now: &String| *now != pin.version && (self.is_lower)(now, &pin.version);
             self.newer(&pin.name, &pin.version).is_none()
+                && self.is_asked_for(&pin.name)
                 && self.installed.version_of(&pin.name).is_some_and(is_ahead)
                 && self.ban_on(&pin.name).is_none()
                 && self.ban_on_version(&pin.name, &pin.version).is_none()
@@ -180,7 +190,8 @@ impl Selector<'_> {
         }
         let chosen = self.updates.iter().filter_map(|(name, all)| Some((name, self.choose(name, all).ok()?)));
         let mut pins: Vec<Pin> = chosen.map(|(name, newer)| Pin::new(name, &newer.version)).collect();
-        for (obsolete, successor) in self.successors {
+        pins.retain(|pin| self.is_asked_for(&pin.name));
+        for (obsolete, successor) in self.successors.iter().filter(|(obsolete, _)| self.is_asked_for(obsolete)) {
             let Ok(successor) = self.choose_successor(obsolete, successor) else { continue };
             pins.retain(|pin| pin.name != *obsolete && pin.name != successor.name);
             pins.push(successor);

@@ -12,6 +12,8 @@ use crate::way_back::Breakage;
 pub struct PatchWish {
     /// Take only security updates, and what they need. An exact list is not filtered again.
     pub is_security_only: bool,
+    /// Shell patterns of the only packages to update, beside those that they need. None stands for all.
+    pub packages: Vec<String>,
     /// Shell patterns of the packages to leave alone.
     pub exclude: Vec<String>,
     /// The packages that are left to `upgrade`, with those from the same sources.

@@ -104,6 +104,8 @@ pub struct PatchJob {
 pub struct PatchRules {
     /// Only security updates.
     pub is_security_only: bool,
+    /// Shell patterns of the only packages to update. None stands for all.
+    pub packages: Vec<String>,
     /// Shell patterns of packages to leave out.
     pub exclude: Vec<String>,
     /// When it reboots.

@@ -46,6 +46,8 @@ pub struct PatchPlan {
     pub put_off: Warnings,
     /// After a rollback's turn: how the files still differ from those before the patch.
     pub differences: Warnings,
+    /// Those of the rules' patterns that match an installed package.
+    pub matched_patterns: Warnings,
 }
 
 /// What a plan warns of. FORMAT: a journal stores none, because version 0.4 has fixed the layout of its plans.

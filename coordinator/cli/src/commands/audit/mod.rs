@@ -6,8 +6,10 @@ mod verify;
 use clap::Args;
 use rollcall_proto::v1;
 
+use crate::commands::events::revision_before;
 use crate::display::view::{AuditRecordView, List};
 use crate::input::failure::{Exit, Failure, Outcome};
+use crate::input::when::Since;
 use crate::remote::app::App;
 use crate::remote::client::events;
 
@@ -20,7 +22,7 @@ const PAGE: u32 = 500;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
-  rollcall audit --since 1042
+  rollcall audit --since 1d
   rollcall --endpoints 10.0.0.1:7400,10.0.0.2:7400 audit --verify
   rollcall audit --verify --expect 1042:13edc123d61056df74b88bb25a37c0f58b809ab7849c9f6ce3ed1bfacc461095
 
@@ -30,9 +32,9 @@ pub struct AuditArgs {
     /// Verify the hash chain at every endpoint; exit code 1 if a copy was altered
     #[arg(long)]
     pub verify: bool,
-    /// Only changes after this revision
-    #[arg(long, value_name = "REVISION", default_value_t = 0)]
-    pub since: u64,
+    /// Start after a revision (1042), a duration ago (1d), or at a time (2026-12-01T02:00:00Z; UTC without an offset)
+    #[arg(long, value_name = "REVISION|TIME")]
+    pub since: Option<Since>,
     /// Print at most N items
     #[arg(long, value_name = "N", conflicts_with = "verify")]
     pub limit: Option<usize>,
@@ -43,10 +45,14 @@ pub struct AuditArgs {
 
 /// Runs the command.
 pub async fn run(args: AuditArgs, app: &App) -> Outcome {
+    let since = match args.since.unwrap_or(Since::Revision(0)) {
+        Since::Revision(revision) => revision,
+        Since::Time(time) => revision_before(time, app).await?,
+    };
     if args.verify {
-        return verify::run(args.since, args.expect, app).await;
+        return verify::run(since, args.expect, app).await;
     }
-    let list = fetch(args.since, args.limit.unwrap_or(usize::MAX), app).await?;
+    let list = fetch(since, args.limit.unwrap_or(usize::MAX), app).await?;
     app.output.show(&list)?;
     Ok(Exit::Done)
 }

@@ -9,11 +9,11 @@ use rollcall_tls::secret_input::read_secret;
 
 use crate::commands::access::pattern;
 use crate::commands::access::secret_output::{OutArgs, SecretFile};
-use crate::input::args::{ReadArgs, WriteArgs, parse_group};
+use crate::input::args::{WriteArgs, parse_group};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
 use crate::remote::client::notifications;
-use crate::remote::peers::fetch_status;
+use crate::remote::peers::expect_feature;
 
 /// The arguments of `notify add`.
 #[derive(Debug, Args)]
@@ -182,10 +182,7 @@ async fn exists(name: &str, app: &App) -> Result<bool, Failure> {
 async fn read_mail_ca(file: Option<&Path>, app: &App) -> Result<String, Failure> {
     let Some(file) = file else { return Ok(String::new()) };
     let pem = read_ca("--mail-ca-file", file)?;
-    if !Feature::MailDelivery.is_in(fetch_status(&ReadArgs::default(), app).await?.feature_level) {
-        let problem = "--mail-ca-file needs version 0.8 on every peer; see `rollcall cluster status`";
-        return Err(Failure::Failed(problem.to_owned()));
-    }
+    expect_feature(Feature::MailDelivery, "--mail-ca-file", app).await?;
     Ok(pem)
 }
 

@@ -1,14 +1,15 @@
 //! `rollcall patch`: installs the pending updates of whole machines.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{Millis, RolloutId, escape_controls};
+use rollcall_ident::{CveId, Feature, Millis, RolloutId, escape_controls};
 use rollcall_planning::patch::sets_to_wire;
 use rollcall_proto::v1;
 use rollcall_proto::v1::job::Kind;
 use rollcall_upgrades::Refusal;
 
 use super::{MachineArgs, RuleArgs, Task, job_timeout_arg};
+use crate::commands::updates::parse_package;
 use crate::display::output::{Page, wrap};
 use crate::display::table::patch::{plan_blocks, withheld_lines};
 use crate::display::table::task::{approval_line, machine_lines, pace_text, skipped_lines};
@@ -18,6 +19,7 @@ use crate::input::args::AcceptArgs;
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::input::when::When;
 use crate::remote::app::App;
+use crate::remote::peers::expect_feature;
 
 /// Install the pending updates on machine after machine, and restart or reboot only what needs it
 #[derive(Debug, clap::Args)]
@@ -25,6 +27,7 @@ use crate::remote::app::App;
 #[command(after_help = "\
 Examples:
   rollcall patch --dry-run
+  rollcall patch openssl 'linux-image-*'
   rollcall patch --security --nodes 'web-*' --parallel 3
   rollcall patch --keep-going --until 3h --yes
   rollcall patch --like r412 --min-age 24h --label env=prod
@@ -32,6 +35,9 @@ Examples:
 It refreshes the package lists, also in a dry run. It leaves adopted packages to `rollcall upgrade`.
 `rollcall rollback ID` takes it back. The exit code is 0 if it succeeds or nothing is pending, and 1
 if it pauses, or if a machine is not updated or is offline. Ctrl-C ends only the watching.
+
+A PACKAGE must match something that is installed. The exit code is 1 if one of its updates is left
+out, other than by --exclude or --security. The restarts and reboots that were due before still happen.
 
 It puts off a restart or a reboot from which something would not come back, and leaves suspect
 versions out. It then exits with 1, and names the value for --accept. --yes accepts nothing.
@@ -50,6 +56,9 @@ whose machines are not healthy now, and an outage of their groups restarts --min
 --remove-old-kernels also keeps the kernel that the boot loader takes, and one that is held,
 excluded or needed by another package.")]
 pub struct PatchArgs {
+    /// Only the packages that match, like 'libssl*', or whose source package does, like openssl; and what they need
+    #[arg(value_name = "PACKAGE", value_delimiter = ',', value_parser = parse_package, conflicts_with = "like")]
+    packages: Vec<glob::Pattern>,
     #[command(flatten)]
     rules: RuleArgs,
     /// Also remove the kernels that the distribution's own tools would, but never the running one or the one before it
@@ -79,6 +88,12 @@ pub struct PatchArgs {
 pub async fn run(mut args: PatchArgs, app: &App) -> Outcome {
     args.roll.write.accepted = std::mem::take(&mut args.accept.accept);
     args.machines.parallel = args.machines.parallel.or(args.rules.ungrouped_parallel);
+    if let Some(id) = args.packages.iter().find_map(|pattern| pattern.as_str().parse::<CveId>().ok()) {
+        return Err(Failure::Usage(format!("{id} is no package; `rollcall updates {id}` names those that fix it")));
+    }
+    if !args.packages.is_empty() {
+        expect_feature(Feature::UrgentFixes, "a patch of named packages", app).await?;
+    }
     let mut task = plan(&args, app).await?;
     let page = app.output.page();
     let busy_count = task.survey.busy_count();
@@ -89,7 +104,24 @@ pub async fn run(mut args: PatchArgs, app: &App) -> Outcome {
     } else {
         without_work(&task, app)
     };
+    let outcome = if args.packages.is_empty() { outcome } else { outcome.map(|exit| note_unfixed(&task, exit, app)) };
     task.conclude(&task, outcome, app)
+}
+
+/// Whoever names a package wants its fix, so an update that stays pending is a failure.
+fn note_unfixed(task: &Task, exit: Exit, app: &App) -> Exit {
+    let mut unfixed: BTreeMap<Option<&str>, BTreeSet<&str>> = BTreeMap::new();
+    let left_out = plans_of(task).flat_map(|(_, plan)| &plan.left_out);
+    for package in left_out.filter(|package| !matches!(package.reason.as_str(), "excluded" | "not_security")) {
+        let group = package.detail.as_deref().filter(|_| package.reason == "adopted");
+        unfixed.entry(group).or_default().insert(&package.name);
+    }
+    for (group, names) in &unfixed {
+        let names = crate::display::table::some_names(app.output.page(), &Vec::from_iter(names.iter().copied()));
+        let next = group.map_or("the plan says why".to_owned(), |group| format!("run `rollcall upgrade {group}`"));
+        app.output.note(&escape_controls(&format!("not updated: {names}; {next}")));
+    }
+    if unfixed.is_empty() || exit != Exit::Done { exit } else { Exit::ProblemFound }
 }
 
 fn warn_of_unclassified(task: &Task, app: &App) {
@@ -146,6 +178,7 @@ async fn plan(args: &PatchArgs, app: &App) -> Result<Task, Failure> {
 async fn plan_everywhere(request: v1::TaskRequest, args: &PatchArgs, app: &App) -> Result<Task, Failure> {
     let task = Task::plan(request, &args.roll, app).await?;
     task.survey.check_planned()?;
+    task.survey.check_matched(&patterns_of(args))?;
     Ok(task)
 }
 
@@ -162,7 +195,13 @@ fn postponed(task: &Task) -> impl Iterator<Item = (&MachinePlanView, String)> {
 }
 
 fn job(args: &PatchArgs, sets: Vec<v1::VersionSet>, app: &App) -> v1::PatchJob {
-    v1::PatchJob { sets, ..args.rules.to_job(args.remove_old_kernels, app) }
+    let mut job = args.rules.to_job(args.remove_old_kernels, app);
+    job.rules.get_or_insert_default().packages = patterns_of(args);
+    v1::PatchJob { sets, ..job }
+}
+
+fn patterns_of(args: &PatchArgs) -> Vec<String> {
+    args.packages.iter().map(ToString::to_string).collect()
 }
 
 fn plans_of(task: &Task) -> impl Iterator<Item = (&str, &PatchPlanView)> {

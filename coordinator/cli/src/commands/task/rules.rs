@@ -46,6 +46,7 @@ impl RuleArgs {
             reboot: reboot.to_owned(),
             no_restart: self.no_restart.clone(),
             remove_old_kernels,
+            packages: Vec::new(),
             accept: Vec::new(),
             on_failure: String::new(),
             ungrouped_parallel: self.ungrouped_parallel.unwrap_or(0),

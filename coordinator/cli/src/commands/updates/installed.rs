@@ -1,6 +1,6 @@
 //! `rollcall updates --installed`: reads the installations from the event history.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use rollcall_ident::Feature;
@@ -8,7 +8,7 @@ use rollcall_proto::v1;
 
 use super::{Arrangement, UpdatesArgs, ask};
 use crate::display::table::some_of;
-use crate::display::view::{InstallationView, InstalledView, time};
+use crate::display::view::{InstallationView, InstalledView, empty_as_none, time};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
 use crate::remote::client::events;
@@ -28,6 +28,7 @@ pub(super) async fn run(args: &UpdatesArgs, app: &App) -> Outcome {
         present.machines().iter().map(|it| &it.answer).filter(|it| is_named(&it.node_name, args)).collect();
     let labelled: Option<BTreeSet<&String>> = has_labels.then(|| present.iter().map(|it| &it.node_id).collect());
     let (mut revision, mut start, mut items) = (0, None, Vec::new());
+    let mut starts: BTreeMap<String, (String, String)> = BTreeMap::new();
     loop {
         let request = v1::ListEventsRequest { since_revision: revision, limit: PAGE, ..Default::default() };
         let page = app.client.call(request, async |channel, request| events(channel).list(request).await).await?;
@@ -37,7 +38,13 @@ pub(super) async fn run(args: &UpdatesArgs, app: &App) -> Outcome {
                 event.feature_level == Feature::UpdateEvidence.level() || event.kind == "cluster_recovered";
             start = start.filter(|_| !begins_anew).or(event.at.and_then(|at| at.wall_time));
             let is_selected = labelled.as_ref().is_none_or(|ids| ids.contains(&event.node_id));
-            items.extend(selected_part(event, args).filter(|_| is_selected));
+            if event.kind == "rollout_started" {
+                starts.insert(event.rollout_id.clone(), (event.actor.clone(), event.reason.clone()));
+            }
+            let (actor, reason) = starts.get(&event.rollout_id).cloned().unwrap_or_default();
+            let with_start =
+                |item| InstallationView { actor: empty_as_none(actor), reason: empty_as_none(reason), ..item };
+            items.extend(selected_part(event, args).filter(|_| is_selected).map(with_start));
         }
         if page.revision <= revision {
             break;

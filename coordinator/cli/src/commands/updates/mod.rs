@@ -1,31 +1,42 @@
 //! `rollcall updates`: names what the machines lack, or what the steps have installed.
 
+mod cve;
 mod installed;
 
 use jiff::Timestamp;
+use rollcall_ident::{CveId, Feature};
 use rollcall_page::{MachineUpdates, UpdateReport};
 use rollcall_proto::v1;
 
 use crate::display::table::some_names;
 use crate::display::view::UpdatesView;
 use crate::flows::guided::{SelectorArgs, fold_answers};
+use crate::input::args::Format;
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::input::when::Past;
 use crate::remote::app::App;
 use crate::remote::client::views;
+use crate::remote::peers::expect_feature;
 
-/// Show which machines lack which updates, or what was installed
+/// Show which machines lack which updates or the fix of a CVE, or what was installed
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("nodes", |arg| arg.help("Only these nodes, by name: 'web-*', 'm[1-6]' or a,b,c [default: all]")))]
 #[command(after_help = "\
 Examples:
   rollcall updates --security
-  rollcall updates openssl
+  rollcall updates openssl --refresh
+  rollcall updates CVE-2026-1234
   rollcall updates --by machine --label env=prod
   rollcall updates --installed --since 2026-10-01 -o csv
 
-It asks the agents, and refreshes no package list. It also has `-o csv`. The exit code is 1 if a
-machine has not answered, if no machine has a PACKAGE, or if the history starts later than --since.
+It asks the agents, and also has `-o csv`. The exit code is 1 if a machine has not answered, if a
+refresh has failed, if no machine has a PACKAGE, or if the history starts later than --since.
+AGE is the time since the first of the machines saw the offered version. CSV and JSON have the date.
+
+For a CVE, each agent reads dnf's advisories and the changelogs of its installed and pending
+packages, which it downloads. A machine is lacking if a newer version mentions the id more often than
+the installed one. A kernel's fix counts only in the running kernel. Where nothing names the id, the
+machine is unknown. The exit code is 0 only if every machine is fixed.
 
 A PACKAGE also matches the name of a source package, except with --installed. The status old_running
 means that the new version is installed, and the named units or the kernel still run the old one.
@@ -38,11 +49,14 @@ Only callers who may patch a machine get its packages' names. Others get its cou
 oldest event that the peer keeps, or at the last restore.")]
 pub struct UpdatesArgs {
     /// Only the packages that match, like 'libssl*'; pending updates also match by their source package, like openssl
-    #[arg(value_name = "PACKAGE", value_delimiter = ',', value_parser = parse_package)]
+    #[arg(value_name = "PACKAGE|CVE", value_delimiter = ',', value_parser = parse_package)]
     packages: Vec<glob::Pattern>,
     /// Leave out the updates that are known to be no security updates
     #[arg(long, conflicts_with = "installed")]
     security: bool,
+    /// Refresh the package lists first; this needs the rights to patch the machines
+    #[arg(long, conflicts_with = "installed")]
+    refresh: bool,
     /// The rows of the table [default: package]
     #[arg(long, value_name = "package|machine", hide_possible_values = true)]
     by: Option<Arrangement>,
@@ -63,19 +77,27 @@ enum Arrangement {
     Machine,
 }
 
-fn parse_package(text: &str) -> Result<glob::Pattern, &'static str> {
+/// Parses a pattern of packages, which matches in any case.
+pub fn parse_package(text: &str) -> Result<glob::Pattern, &'static str> {
     glob::Pattern::new(&text.trim().to_lowercase()).map_err(|error| error.msg)
 }
 
 /// Runs the command.
 pub async fn run(args: UpdatesArgs, app: &App) -> Outcome {
+    if let Some(id) = args.packages.iter().find_map(|pattern| pattern.as_str().parse::<CveId>().ok()) {
+        return cve::run(&id, &args, app).await;
+    }
     if args.installed {
         return installed::run(&args, app).await;
     }
     let (nodes, labels) = args.selector.to_wire();
     let packages: Vec<String> = args.packages.iter().map(ToString::to_string).collect();
-    let query = Some(v1::UpdatesQuery { packages: packages.clone(), security: args.security, is_current: false });
-    let report = ask(v1::UpdatesRequest { nodes, labels, query, counts_only: false }, app).await?;
+    if args.refresh {
+        expect_feature(Feature::UrgentFixes, "--refresh", app).await?;
+    }
+    let query = Some(v1::UpdatesQuery { packages: packages.clone(), security: args.security, ..Default::default() });
+    let report =
+        ask(v1::UpdatesRequest { nodes, labels, query, counts_only: false, refresh: args.refresh }, app).await?;
     if app.config.is_csv {
         app.output.stream(report.csv())?;
     } else {
@@ -84,6 +106,7 @@ pub async fn run(args: UpdatesArgs, app: &App) -> Outcome {
             ..UpdatesView::of(&report, args.by == Some(Arrangement::Machine))
         })?;
     }
+    note_lists(&report, args.refresh, app);
     for (gap, nodes) in report.gaps() {
         app.output.note(&format!("incomplete for {}: {gap}", some_names(app.output.page(), &nodes)));
     }
@@ -100,9 +123,19 @@ pub async fn run(args: UpdatesArgs, app: &App) -> Outcome {
     for pattern in &unmatched {
         app.output.note(&format!("no machine that has answered has a package {pattern}"));
     }
-    let has_not_answered = |machine: &MachineUpdates| machine.answer.answer == "unanswered";
+    let has_not_answered =
+        |machine: &MachineUpdates| machine.answer.answer == "unanswered" || !machine.refresh_problems.is_empty();
     let is_complete = unmatched.is_empty() && !report.machines().iter().any(has_not_answered);
     Ok(if is_complete { Exit::Done } else { Exit::ProblemFound })
+}
+
+/// The other formats have the time of each machine's lists.
+fn note_lists(report: &UpdateReport, has_refreshed: bool, app: &App) {
+    if let Some(age) =
+        report.lists_age_in_words().filter(|_| app.output.format() == Format::Table && !app.config.is_csv)
+    {
+        app.output.note(&if has_refreshed { age } else { format!("{age}; --refresh asks the sources first") });
+    }
 }
 
 async fn ask(request: v1::UpdatesRequest, app: &App) -> Result<UpdateReport, Failure> {

@@ -5,6 +5,7 @@ mod alertmanager;
 mod audit;
 mod channel;
 mod cluster;
+mod cve;
 mod doctor;
 mod event;
 mod explain;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use rollcall_ident::StableSort as _;
 use rollcall_page::{MachineUpdates, update_status};
 
+use super::patch::age;
 use super::{NONE, or_none, short_minute, some_names, some_of};
 use crate::display::output::{Page, Tone, View, cell, table, table_with_optional};
 use crate::display::view::{InstalledView, LastPatchView, UpdatesView};
@@ -13,17 +14,16 @@ impl View for UpdatesView<'_> {
     fn to_table(&self, page: &Page) -> String {
         let named_count = self.report.machines().iter().filter(|machine| machine.is_named()).count();
         let machines = super::counted(named_count, "machine");
-        match self.packages.len() {
+        let summary = match self.packages.len() {
             _ if self.machines.is_empty() => "no node has joined".to_owned(),
-            _ if self.is_by_machine || named_count == 0 => by_machine(self, page),
-            0 if self.complete && !self.is_filtered => {
-                format!("no update is pending on {machines}\n`rollcall patch --dry-run` refreshes their package lists")
-            }
+            _ if self.is_by_machine || named_count == 0 => return by_machine(self, page),
+            0 if self.complete && !self.is_filtered => format!("no update is pending on {machines}"),
             0 if self.complete => format!("no such update is pending on {machines}"),
             0 if !self.is_filtered => format!("unknown: {machines} named no update, but the answers are incomplete"),
             0 => format!("unknown: {machines} named no such update, but the answers are incomplete"),
-            _ => by_package(self, page),
-        }
+            _ => return by_package(self, page),
+        };
+        if self.without_update.is_empty() { summary } else { format!("{}\n\n{summary}", by_package(self, page)) }
     }
 }
 
@@ -35,12 +35,23 @@ fn by_package(view: &UpdatesView<'_>, page: &Page) -> String {
             cell(row.name, Tone::Plain),
             cell(row.installed, Tone::Plain),
             cell(or_none(row.offered), Tone::Plain),
+            cell(row.offered_since.as_deref().and_then(short_age).unwrap_or_default(), Tone::Plain),
             cell(row.class, if row.class == "security" { Tone::Warning } else { Tone::Plain }),
             cell(status, if status == "pending" { Tone::Plain } else { Tone::Warning }),
             cell(some_names(page, &row.nodes) + &units, Tone::Plain),
         ]
     });
-    table(page, ["PACKAGE", "INSTALLED", "OFFERED", "CLASS", "STATUS", "MACHINES"], &["INSTALLED", "OFFERED"], rows)
+    let others = view.without_update.iter().map(|row| {
+        [row.name, row.installed, "", "", "", "", &some_names(page, &row.nodes)].map(|text| cell(text, Tone::Plain))
+    });
+    let header = ["PACKAGE", "INSTALLED", "OFFERED", "AGE", "CLASS", "STATUS", "MACHINES"];
+    let drop_first = if view.without_update.is_empty() { ["INSTALLED", "OFFERED"] } else { ["OFFERED", "INSTALLED"] };
+    table_with_optional(page, header, &header[2..6], &drop_first, rows.chain(others))
+}
+
+/// The time since then, in its largest unit.
+fn short_age(at: &str) -> Option<String> {
+    age(at)?.split_inclusive(char::is_alphabetic).next().map(str::to_owned)
 }
 
 fn by_machine(view: &UpdatesView<'_>, page: &Page) -> String {
@@ -54,7 +65,9 @@ fn by_machine(view: &UpdatesView<'_>, page: &Page) -> String {
     let rows = view.report.machines().iter().zip(&view.machines).map(|(machine, shown)| {
         let parts = match packages(machine) {
             names if !view.is_filtered || machine.gap().is_some() => [machine.in_words(), names],
-            names if names.is_empty() => ["no such update".to_owned(), names],
+            names if names.is_empty() => {
+                ["no such update".to_owned(), some_of(page, &view.report.installed_on(machine), ", ")]
+            }
             names => [names, String::new()],
         };
         [
@@ -78,7 +91,8 @@ impl View for InstalledView {
         }
         let (mut rows, mut places) = (Vec::new(), BTreeMap::new());
         for (item, change) in self.items.iter().flat_map(|item| item.changes.iter().map(move |change| (item, change))) {
-            let key = (&item.rollout_id, item.failed, change, self.is_by_machine.then_some(&item.node_name));
+            let versions = (&change.name, &change.from, &change.to);
+            let key = (&item.rollout_id, item.failed, versions, self.is_by_machine.then_some(&item.node_name));
             let place = *places.entry(key).or_insert(rows.len());
             if place == rows.len() {
                 rows.push((item, change, Vec::new()));

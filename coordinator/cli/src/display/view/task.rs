@@ -32,6 +32,9 @@ pub struct TaskView {
 /// The options of a patch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct PatchJobView {
+    /// The patterns of the only packages that it updates.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub packages: Vec<String>,
     pub security: bool,
     pub exclude: Vec<String>,
     pub reboot: String,
@@ -156,10 +159,19 @@ impl From<v1::TaskDetails> for TaskView {
 
 impl PatchJobView {
     fn of(job: v1::PatchJob, terms: v1::PatchTerms) -> Self {
-        let v1::PatchRules { security, exclude, reboot, no_restart, remove_old_kernels, ungrouped_parallel, .. } =
-            job.rules.unwrap_or_default();
+        let v1::PatchRules {
+            security,
+            exclude,
+            reboot,
+            no_restart,
+            remove_old_kernels,
+            ungrouped_parallel,
+            packages,
+            ..
+        } = job.rules.unwrap_or_default();
         let reboot = empty_as_none(reboot).unwrap_or_else(|| "if-needed".to_owned());
         Self {
+            packages,
             security,
             exclude,
             reboot,

@@ -13,6 +13,8 @@ pub struct UpdatesView<'a> {
     /// False if a machine may have updates that `packages` lacks.
     pub complete: bool,
     pub packages: Vec<PackageUpdateView<'a>>,
+    /// The packages that the patterns match, on the machines where they have no such update.
+    pub without_update: Vec<InstalledPackageView<'a>>,
     pub machines: Vec<MachineUpdatesView<'a>>,
     #[serde(skip)]
     pub report: &'a UpdateReport,
@@ -30,12 +32,23 @@ pub struct PackageUpdateView<'a> {
     pub source: &'a str,
     pub installed: &'a str,
     pub offered: Option<&'a str>,
+    /// When the first of the machines saw that version.
+    pub offered_since: Option<String>,
     pub class: &'a str,
     pub status: &'a str,
     /// `quarantined` or `suspect`.
     #[serde(skip_serializing_if = "str::is_empty")]
     pub barred: &'a str,
     pub units: &'a [String],
+    pub nodes: Vec<&'a str>,
+}
+
+/// One version of a package, with the machines that have it.
+#[derive(Debug, Serialize)]
+pub struct InstalledPackageView<'a> {
+    pub name: &'a str,
+    pub source: &'a str,
+    pub installed: &'a str,
     pub nodes: Vec<&'a str>,
 }
 
@@ -85,6 +98,11 @@ pub struct InstallationView {
     /// The run has failed after these changes.
     pub failed: bool,
     pub changes: Vec<InstalledChangeView>,
+    /// Who has started the rollout, and why. Only `updates --installed` looks them up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub actor: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
 }
 
 /// A new package has no `from`, and a removed one no `to`.
@@ -93,19 +111,29 @@ pub struct InstalledChangeView {
     pub name: String,
     pub from: Option<String>,
     pub to: Option<String>,
+    /// Only an update has these.
+    pub offered_since: Option<String>,
+    pub class: Option<String>,
 }
 
 impl<'a> UpdatesView<'a> {
     pub fn of(report: &'a UpdateReport, is_by_machine: bool) -> Self {
-        let package = |PackageRow { update, nodes }: PackageRow<'a>| PackageUpdateView {
+        let package = |PackageRow { update, nodes, offered_since }: PackageRow<'a>| PackageUpdateView {
             name: &update.name,
             source: &update.source,
             installed: &update.installed,
             offered: Some(update.offered.as_str()).filter(|version| !version.is_empty()),
+            offered_since: time(offered_since.as_ref()),
             class: &update.class,
             status: &update.status,
             barred: &update.barred,
             units: &update.units,
+            nodes,
+        };
+        let installed = |PackageRow { update, nodes, .. }: PackageRow<'a>| InstalledPackageView {
+            name: &update.name,
+            source: &update.source,
+            installed: &update.installed,
             nodes,
         };
         let machine = |machine: &'a MachineUpdates| MachineUpdatesView {
@@ -122,6 +150,7 @@ impl<'a> UpdatesView<'a> {
             is_filtered: false,
             complete,
             packages: report.by_package().into_iter().map(package).collect(),
+            without_update: report.without_update().into_iter().map(installed).collect(),
             machines,
             report,
             is_by_machine,
@@ -138,6 +167,8 @@ impl From<v1::LastPatch> for LastPatchView {
 impl InstallationView {
     pub fn of(node_id: String, node_name: String, installation: v1::Installation) -> Self {
         let change = |it: v1::PatchChange| InstalledChangeView {
+            offered_since: time(installation.offered_since.get(&it.name)),
+            class: empty_as_none(it.class),
             name: it.name,
             from: empty_as_none(it.from),
             to: empty_as_none(it.to),
@@ -150,6 +181,8 @@ impl InstallationView {
             group: empty_as_none(installation.group),
             failed: installation.failed,
             changes: installation.changes.into_iter().map(change).collect(),
+            actor: None,
+            reason: None,
         }
     }
 }
@@ -161,13 +194,16 @@ impl InstalledView {
             value.as_deref().unwrap_or_default()
         }
         let lines = self.items.iter().flat_map(
-            |InstallationView { at, node_name, rollout_id, group, failed, changes, .. }| {
+            |InstallationView { at, node_name, rollout_id, group, failed, changes, actor, reason, .. }| {
                 let result = if *failed { "failed" } else { "succeeded" };
-                changes.iter().map(move |InstalledChangeView { name, from, to }| {
-                    csv_line([text(at), node_name, text(rollout_id), text(group), name, text(from), text(to), result])
+                changes.iter().map(move |InstalledChangeView { name, from, to, offered_since, class }| {
+                    let change =
+                        [text(at), node_name, text(rollout_id), text(group), name, text(from), text(to), result];
+                    csv_line(change.into_iter().chain([offered_since, class, actor, reason].map(text)))
                 })
             },
         );
-        std::iter::once(csv_line(["at", "node", "rollout", "group", "package", "from", "to", "run"])).chain(lines)
+        let header = "at,node,rollout,group,package,from,to,run,offered_since,class,actor,reason";
+        std::iter::once(csv_line(header.split(','))).chain(lines)
     }
 }

@@ -1,5 +1,6 @@
 //! `patch`, `run` and `node drain`, and how the other commands show them.
 
+mod cve;
 mod draining;
 mod patching;
 mod pending;

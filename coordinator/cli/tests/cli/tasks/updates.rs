@@ -7,7 +7,7 @@ use super::{document, exits, texts};
 use crate::fake::Fake;
 use crate::{stderr, stdout};
 
-fn named(name: &str, packages: &[(&str, &str)]) -> NodeUpdates {
+pub(super) fn named(name: &str, packages: &[(&str, &str)]) -> NodeUpdates {
     let package = |(name, status): &(&str, &str)| PackageUpdate {
         name: (*name).to_owned(),
         installed: "1".to_owned(),
@@ -25,7 +25,7 @@ fn named(name: &str, packages: &[(&str, &str)]) -> NodeUpdates {
     NodeUpdates { node_name: name.to_owned(), answer: "named".to_owned(), list: Some(list), ..Default::default() }
 }
 
-fn words(output: &std::process::Output) -> String {
+pub(super) fn words(output: &std::process::Output) -> String {
     format!("{} {}", stdout(output), stderr(output)).split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
@@ -40,9 +40,12 @@ fn updates_are_listed_by_package_and_a_machine_without_an_answer_is_named() {
         mute,
     ];
     let text = words(&exits(&fake, "updates OpenSSL --security --label env=prod", 1));
-    assert!(text.contains("libssl3 1 2 security pending m2, m10 incomplete for m3: no answer"), "{text}");
+    assert!(text.contains("libssl3 1 2 security pending m2, m10") && text.ends_with("for m3: no answer"), "{text}");
     let request = fake.script().tasks.asked_for_updates[0].clone();
-    assert_eq!(request.query, Some(UpdatesQuery { packages: texts(&["openssl"]), security: true, is_current: false }));
+    assert_eq!(
+        request.query,
+        Some(UpdatesQuery { packages: texts(&["openssl"]), security: true, ..Default::default() })
+    );
     assert_eq!(request.labels["env"], "prod");
     let text = words(&exits(&fake, "updates --by machine", 1));
     assert!(text.contains("libssl3, =cmd (held) m3 - unknown, because its agent has given no list"), "{text}");
@@ -50,7 +53,7 @@ fn updates_are_listed_by_package_and_a_machine_without_an_answer_is_named() {
     let json = document(&exits(&fake, "updates -o json", 1));
     assert_eq!((&json["complete"], &json["packages"][1]["nodes"][1]), (&false.into(), &"m10".into()));
     let csv = stdout(&exits(&fake, "updates -o csv", 1));
-    for line in ["\nm1,,,,,,none,,\r\n", "\nm2,'=cmd,,1,2,security,held,,\r\n", "\nm3,,,,,,unknown,,no answer"] {
+    for line in ["\nm1,,,,,,none,,,,2", "\nm2,'=cmd,,1,2,security,held,,,,2", "\nm3,,,,,,unknown,,no answer"] {
         assert!(csv.contains(line), "{csv}");
     }
     exits(&fake, "node list -o csv", 2);
@@ -60,10 +63,10 @@ fn updates_are_listed_by_package_and_a_machine_without_an_answer_is_named() {
 fn nothing_is_pending_only_with_fresh_lists_and_a_package_that_exists() {
     let fake = Fake::start();
     fake.script().tasks.updates = vec![named("m1", &[])];
-    assert_eq!(words(&exits(&fake, "updates openssl", 0)), "no such update is pending on 1 machine");
+    assert_eq!(stdout(&exits(&fake, "updates openssl", 0)), "no such update is pending on 1 machine\n");
     let text = words(&exits(&fake, "updates opnssl", 1));
     assert!(text.contains("no machine that has answered has a package opnssl"), "{text}");
-    assert!(words(&exits(&fake, "updates openssl --by machine", 0)).ends_with("m1 - no such update"));
+    assert!(words(&exits(&fake, "updates openssl --by machine", 0)).contains("m1 - no such update"));
 
     fake.script().tasks.updates[0].list.as_mut().unwrap().counts.as_mut().unwrap().reboot = "dbus".to_owned();
     for (line, expected) in [
@@ -91,19 +94,36 @@ fn installed_packages_are_complete_only_from_the_start_of_the_history() {
     };
     let installed = |day: i64, node: &str| {
         let changes =
-            vec![PatchChange { name: "libssl3".into(), from: "1".into(), to: "2".into(), class: String::new() }];
-        let installation =
-            Some(Installation { rollout_id: "r7".into(), at: on_day(day), changes, ..Default::default() });
-        Event { node_name: node.to_owned(), installation, ..event(day) }
+            vec![PatchChange { name: "libssl3".into(), from: "1".into(), to: "2".into(), class: "security".into() }];
+        let offered_since = [("libssl3".to_owned(), on_day(day - 3).unwrap())].into();
+        let installation = Some(Installation {
+            rollout_id: "r7".into(),
+            at: on_day(day),
+            changes,
+            offered_since,
+            ..Default::default()
+        });
+        Event { node_name: node.to_owned(), rollout_id: "r7".into(), installation, ..event(day) }
+    };
+    let started = Event {
+        kind: "rollout_started".into(),
+        rollout_id: "r7".into(),
+        actor: "ann".into(),
+        reason: "=why".into(),
+        ..event(1)
     };
     let fake = Fake::start();
     fake.script().events =
-        vec![event(1), Event { feature_level: 8, ..event(3) }, installed(4, "m1"), installed(6, "m2")];
+        vec![started, Event { feature_level: 8, ..event(3) }, installed(4, "m1"), installed(6, "m2")];
     let text = words(&exits(&fake, "updates --installed --since 2026-01-03", 0));
     assert!(text.ends_with("2026-01-04 00:00 r7 libssl3 1 2 m1, m2"), "{text}");
     for filter in ["--since 2026-01-05", "--nodes m2"] {
         let csv = stdout(&exits(&fake, &format!("updates --installed {filter} -o csv"), 0));
-        assert!(csv.contains("m2,r7,,libssl3,1,2,succeeded") && !csv.contains("m1"), "{csv}");
+        assert!(
+            csv.contains("m2,r7,,libssl3,1,2,succeeded,2026-01-03T00:00:00Z,security,ann,'=why\r")
+                && !csv.contains("m1"),
+            "{csv}"
+        );
     }
     exits(&fake, "updates --installed --since 2999-01-01", 2);
     let text = words(&exits(&fake, "updates --installed --since 2026-01-02", 1));

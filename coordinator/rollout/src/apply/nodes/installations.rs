@@ -7,7 +7,7 @@ use rollcall_ident::{Feature, NodeId, RolloutId};
 use crate::apply::Transition;
 use crate::model::answer::Rejection;
 use crate::model::history::Event;
-use crate::model::task::{Installation, LastPatch, PendingUpdates};
+use crate::model::task::{Installation, InstalledOffer, LastPatch, PendingUpdates};
 
 impl Transition<'_> {
     pub(in crate::apply) fn note_pending(
@@ -31,6 +31,7 @@ impl Transition<'_> {
         &mut self,
         id: NodeId,
         installation: &Installation,
+        offers: &[InstalledOffer],
     ) -> Result<(), Rejection> {
         let node = self.node_mut(id)?;
         let last = &mut node.installations.get_or_insert_default().last_reported;
@@ -40,7 +41,11 @@ impl Transition<'_> {
         *last = Some((installation.id, installation.part));
         let name = node.name.clone();
         self.note_installed_versions(id, installation);
-        self.emit(Event::PackagesInstalled { node: id, name, installation: Box::new(installation.clone()) });
+        let installation = Box::new(installation.clone());
+        self.emit(match offers {
+            [] => Event::PackagesInstalled { node: id, name, installation },
+            _ => Event::OffersInstalled { node: id, name, installation, offers: offers.to_vec() },
+        });
         Ok(())
     }
 

@@ -64,7 +64,8 @@ impl Transition<'_> {
                 self.node_mut(report.node)?.losses = (!losses.is_empty()).then(|| losses.clone().into());
                 Ok(())
             }
-            Report::Installed(installation) => self.note_installation(report.node, installation),
+            Report::Installed(installation) => self.note_installation(report.node, installation, &[]),
+            Report::InstalledOffers(installation, offers) => self.note_installation(report.node, installation, offers),
             Report::HeardAfter(revision) => {
                 self.note_copies(report.node, |claimant| claimant.first_refusal <= *revision);
                 Ok(())

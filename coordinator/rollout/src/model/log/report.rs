@@ -11,7 +11,7 @@ use rollcall_ident::{
 use crate::model::answer::Reason;
 use crate::model::disruption::ServiceProgress;
 use crate::model::state::{FetchFacts, Health, Instance, LockClaim, Phase, ServiceFacts, StepTimings};
-use crate::model::task::{Installation, Loss, PendingUpdates, TaskReport, TaskSupport, UnitReport};
+use crate::model::task::{Installation, InstalledOffer, Loss, PendingUpdates, TaskReport, TaskSupport, UnitReport};
 
 /// A node's identity and status at the start of a session.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -115,6 +115,8 @@ pub enum Report {
     UnitsWithout(Box<UnitReport>, Vec<String>),
     /// All that the machine has lost through work that has ended. Since feature level 11.
     Losses(Vec<Loss>),
+    /// Replaces `Installed` if the machine knows the offers of its updates. Since feature level 11.
+    InstalledOffers(Box<Installation>, Vec<InstalledOffer>),
 }
 
 /// The outcome of fetching a release for a rollout.

@@ -29,6 +29,17 @@ pub struct Installation {
     pub changes: Vec<PackageChange>,
 }
 
+/// What a machine knew about an update of an [`Installation`]. Since feature level 11.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct InstalledOffer {
+    /// The package.
+    pub name: String,
+    /// `security`, `other` or `unclassified`.
+    pub class: String,
+    /// When the version was first offered, by the machine's clock.
+    pub since: WallTime,
+}
+
 /// What a node's record keeps of its installations.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub(crate) struct Installations {

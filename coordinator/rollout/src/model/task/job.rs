@@ -131,6 +131,12 @@ impl Job {
         matches!(self, Self::Patch(patch) if patch.rules.removes_old_kernels)
     }
 
+    /// Whether it is a patch of only some packages.
+    #[must_use]
+    pub fn names_packages(&self) -> bool {
+        matches!(self, Self::Patch(patch) if !patch.rules.packages.is_empty())
+    }
+
     /// How many machines without a group may be down during one of its turns.
     #[must_use]
     pub fn ungrouped_parallel(&self) -> u32 {

@@ -28,7 +28,7 @@ use rollcall_ident::{ClusterTime, GroupName, KeyId, Millis, NodeId, RolloutId};
 
 pub use event::{StepChange, TaskChange, TaskEvent};
 pub(crate) use installation::Installations;
-pub use installation::{Installation, LastPatch};
+pub use installation::{Installation, InstalledOffer, LastPatch};
 pub(crate) use job::quoted;
 pub use job::{DrainJob, Job, JobKind, PatchJob, RunJob};
 pub use loss::Loss;

@@ -30,6 +30,8 @@ pub struct PatchRules {
     pub accepted_risks: Vec<String>,
     /// A schedule takes a broken machine back by itself. Since feature level 10.
     pub rolls_back_on_failure: bool,
+    /// Patterns of the only packages to update. None stands for all. Since feature level 11.
+    pub packages: Vec<String>,
 }
 
 /// When a patch reboots a machine.
@@ -159,7 +161,7 @@ record! { PatchRules {
     required: [],
     optional: [
         1 is_security_only, 2 excluded, 3 reboot, 4 not_restarted, 5 removes_old_kernels, 6 ungrouped_parallel,
-        7 accepted_risks, 8 rolls_back_on_failure,
+        7 accepted_risks, 8 rolls_back_on_failure, 9 packages,
     ],
 }}
 
@@ -196,11 +198,22 @@ impl PendingUpdates {
 }
 
 impl PatchRules {
+    /// FORMAT: events store this text.
+    fn choice_in_words(&self) -> String {
+        let patterns = Vec::from_iter(self.packages.iter().map(|pattern| quoted(pattern))).join(" ");
+        match (self.is_security_only, patterns.is_empty()) {
+            (true, true) => "security updates".to_owned(),
+            (false, true) => "all updates".to_owned(),
+            (true, false) => format!("security updates of {patterns}"),
+            (false, false) => format!("updates of {patterns}"),
+        }
+    }
+
     /// It completes a sentence that begins with "it installs".
     #[must_use]
     pub fn in_words(&self) -> String {
         let listed = |names: &[String]| Vec::from_iter(names.iter().map(|name| quoted(name))).join(" ");
-        let mut updates = if self.is_security_only { "security updates" } else { "all updates" }.to_owned();
+        let mut updates = self.choice_in_words();
         if !self.excluded.is_empty() {
             updates += &format!(" except {}", listed(&self.excluded));
         }
@@ -226,7 +239,7 @@ impl PatchRules {
     /// FORMAT: events store this text.
     #[must_use]
     pub fn description(&self) -> String {
-        let mut text = if self.is_security_only { "security updates" } else { "all updates" }.to_owned();
+        let mut text = self.choice_in_words();
         let listed = |patterns: &[String]| patterns.iter().map(|it| quoted(it)).collect::<Vec<_>>().join(" ");
         if !self.excluded.is_empty() {
             text += &format!(", except {}", listed(&self.excluded));

@@ -84,6 +84,7 @@ pub fn level_to_propose(command: &Command) -> u32 {
         Command::Notify(note) if matches!(**note, NotifyCommand::NoteRecipients { .. }) => {
             Feature::MailDelivery.level()
         }
+        Command::StartTask(request) if request.job.names_packages() => Feature::UrgentFixes.level(),
         _ if command.accepting_part().is_some() => Feature::TurnGuards.level(),
         _ => SERVING_LEVEL,
     }
@@ -119,6 +120,7 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
         Command::StartTask(request) if request.job.run().is_some_and(|run| run.masked_arguments.is_some()) => {
             Feature::MaskedEvents
         }
+        Command::StartTask(request) if request.job.names_packages() => Feature::UrgentFixes,
         Command::StartTask(request) if request.job.rollback().is_some() => Feature::PatchRollbacks,
         Command::StartTask(request) if request.terms.are_set() => Feature::KeepGoing,
         Command::StartUpgrade(upgrade) if upgrade.copy.is_some() || upgrade.request.is_some() => {
@@ -195,6 +197,7 @@ pub(crate) fn feature_of_report(report: &Report) -> Option<Feature> {
         Report::TaskAfterKill(..) => Some(Feature::OneTurn),
         Report::Units(_) => Some(Feature::UnitChecks),
         Report::Installed(_) => Some(Feature::UpdateEvidence),
+        Report::InstalledOffers(..) => Some(Feature::UrgentFixes),
         Report::HeardAfter(_) => Some(Feature::NodeCopies),
         Report::AheadOfLog(_) => Some(Feature::RevertedLog),
         Report::Pending(_) => Some(Feature::PendingUpdates),

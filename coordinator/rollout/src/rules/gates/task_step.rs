@@ -106,7 +106,8 @@ impl<'a> TaskStep<'a> {
 
     /// Why the task skips the step at once.
     pub fn inability(&self) -> Option<SkipCause> {
-        if self.task.target.rollback().is_some() && !self.node.knows(Feature::PatchRollbacks) {
+        let is_unknown_rollback = self.task.target.rollback().is_some() && !self.node.knows(Feature::PatchRollbacks);
+        if is_unknown_rollback || self.node.ignores_packages_of(&self.task.target) {
             return Some(SkipCause::AgentTooOld);
         }
         let (Job::Run(RunJob { group: Some(group), .. }) | Job::RunNow(RunJob { group: Some(group), .. })) =
@@ -309,6 +310,14 @@ impl<'a> TaskStep<'a> {
 pub(crate) fn uses_every_budget(state: &State, kind: JobKind, plan: Option<&PatchPlan>) -> bool {
     let restarts_anything = |plan: &PatchPlan| !(plan.groups.is_empty() && plan.restarted_units.is_empty());
     kind.takes_turns() && state.follows(kind.into(), TurnRule::UsesEveryBudget) && plan.is_none_or(restarts_anything)
+}
+
+impl Node {
+    /// Whether its agent would install all updates, although the job names only some packages.
+    #[must_use]
+    pub fn ignores_packages_of(&self, job: &Job) -> bool {
+        job.names_packages() && !self.knows(Feature::UrgentFixes)
+    }
 }
 
 impl Job {

@@ -6,17 +6,17 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::{Stream, StreamExt as _, stream};
-use rollcall_ident::{GroupName, NodeId, PeerId};
+use rollcall_ident::{Feature, GroupName, NodeId, PeerId};
 use rollcall_proto::v1;
 use rollcall_proto::v1::assignment_service_client::AssignmentServiceClient;
 use rollcall_rollout::{JobKind, Node, Rejection, Selector, State};
 use tokio::time::timeout;
-use tonic::Status;
 use tonic::transport::Channel;
+use tonic::{Code, Status};
 
 use super::ResponseStream;
 use crate::api::calls::{Api, Caller};
-use crate::consensus::raft::Consensus;
+use crate::consensus::raft::{Consensus, LevelTooLow};
 use crate::duties::sessions::{NOT_CONNECTED, Sessions};
 use crate::messages::convert;
 
@@ -41,6 +41,8 @@ const PEER_TIMEOUT: Duration = Duration::from_secs(10);
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 const LEFT_OUT_BY_PEER: &str = "to which it was connected, did not answer for it";
+
+const AGENT_TOO_OLD: &str = "its agent is older than version 0.8, and would ignore what was asked";
 
 type Answers = ResponseStream<v1::InspectResponse>;
 
@@ -88,6 +90,11 @@ pub(super) fn ask(
     nodes: Vec<&Node>,
 ) -> Result<Answers, Status> {
     let query = request.query.clone().unwrap_or_default();
+    if let Some(feature) = feature_of(&query) {
+        // The request may pass another peer.
+        LevelTooLow::check(state, feature.level())
+            .map_err(|too_low| convert::problem(Code::FailedPrecondition, "level_too_low", too_low.to_string()))?;
+    }
     let inspection =
         Inspection { api: api.clone(), consensus: api.consensus()?, sessions: sessions.clone(), request, query, group };
     let (mut first_answers, asked_in) = (inspection.ask(state, nodes), state.clone());
@@ -109,6 +116,14 @@ pub(super) fn ask(
     Ok(until_stopping(api, answers))
 }
 
+/// The feature without which a peer or an agent would ignore a part of the query.
+fn feature_of(query: &v1::InventoryQuery) -> Option<Feature> {
+    let rules = query.patch.as_ref().and_then(|patch| patch.rules.as_ref());
+    let is_urgent = rules.is_some_and(|rules| !rules.packages.is_empty())
+        || query.updates.as_ref().is_some_and(|updates| query.refresh || !updates.cve.is_empty());
+    is_urgent.then_some(Feature::UrgentFixes)
+}
+
 /// The node of an answer that its agent could give in another session.
 fn unreached_node(answer: &v1::InspectResponse) -> Option<NodeId> {
     let problem = &answer.inventory.as_ref()?.problem;
@@ -117,8 +132,9 @@ fn unreached_node(answer: &v1::InspectResponse) -> Option<NodeId> {
 
 impl Inspection {
     fn ask(&self, state: &State, nodes: Vec<&Node>) -> Answers {
+        let downloads = self.query.updates.as_ref().is_some_and(|updates| !updates.cve.is_empty());
         let (limit, at_once) = match &self.query {
-            query if query.refresh => (REFRESH_TIMEOUT, MAX_ASKED_AT_ONCE),
+            query if query.refresh || downloads => (REFRESH_TIMEOUT, MAX_ASKED_AT_ONCE),
             query if query.updates.is_some() => (UPDATES_TIMEOUT, MAX_ASKED_FOR_UPDATES),
             query if query.risks && self.group.is_none() => (QUERY_TIMEOUT, MAX_ASKED_FOR_UPDATES),
             _ => (QUERY_TIMEOUT, MAX_ASKED_AT_ONCE),
@@ -128,7 +144,9 @@ impl Inspection {
         for node in nodes {
             let answer =
                 v1::InspectResponse { node_id: node.id.to_string(), node_name: node.name.to_string(), inventory: None };
-            match (obstacle(state, node, self.group.as_ref()), node.session()) {
+            let is_too_old = feature_of(&self.query).is_some_and(|feature| !node.knows(feature));
+            let obstacle = obstacle(state, node, self.group.as_ref()).or(is_too_old.then_some(AGENT_TOO_OLD));
+            match (obstacle, node.session()) {
                 (None, Some(session)) if session.host == me => local.push((answer, (node.id, session.epoch))),
                 _ if self.request.local_only => {}
                 (None, Some(session)) => remote.entry(session.host).or_default().push(answer),

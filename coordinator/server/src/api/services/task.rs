@@ -179,6 +179,9 @@ fn parse_like(request: &v1::TaskRequest, job: &Job) -> Result<Option<RolloutId>,
         (Some(_), Job::Patch(patch)) if patch.rules.is_security_only => {
             Err(FieldError::new("like", "installs all versions of that patch, so it can't go with `security`"))
         }
+        (Some(_), job) if job.names_packages() => {
+            Err(FieldError::new("like", "installs all versions of that patch, so it can't go with `packages`"))
+        }
         (Some(_), Job::Run(_) | Job::RunNow(_) | Job::Drain(_)) => Err(FieldError::new("like", "is only for a patch")),
         _ => Ok(like),
     }

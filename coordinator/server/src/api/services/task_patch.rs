@@ -37,6 +37,9 @@ pub(super) async fn settle(
     if start.like.is_some() {
         survey.check_offered().map_err(|refusal| refused_by_planner(&refusal))?;
     }
+    if let Job::Patch(patch) = &*start.job {
+        survey.check_matched(&patch.rules.packages).map_err(|refusal| refused_by_planner(&refusal))?;
+    }
     match Arc::make_mut(&mut start.job) {
         Job::Patch(patch) if patch.sets.is_empty() => patch.sets = highest_versions(&survey)?,
         _ => return Ok((plans, survey)),

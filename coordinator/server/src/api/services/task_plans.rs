@@ -28,7 +28,8 @@ pub(super) fn machine_plans(
 ) -> Result<ResponseStream<v1::MachinePlan>, Status> {
     let (mut known, mut to_ask) = (Vec::new(), Vec::new());
     for node in start.nodes.iter().filter_map(|id| state.nodes().get(id)) {
-        let absence = state.absence_of(node, start.job.kind());
+        let too_old = node.ignores_packages_of(&start.job).then_some(SkipCause::AgentTooOld);
+        let absence = state.absence_of(node, start.job.kind()).or(too_old);
         match (absence, &*start.job) {
             (Some(cause), _) => known.push(v1::MachinePlan { skipped: cause.to_string(), ..outline(state, node) }),
             (None, Job::Patch(_)) => to_ask.push(node),

@@ -19,13 +19,21 @@ impl Services {
         caller: &Caller,
         request: v1::UpdatesRequest,
     ) -> Result<ResponseStream<v1::NodeUpdates>, Status> {
-        let query = v1::InventoryQuery { updates: Some(request.query.unwrap_or_default()), ..Default::default() };
+        let updates = request.query.unwrap_or_default();
+        if request.counts_only && (request.refresh || !updates.cve.is_empty()) {
+            return Err(convert::FieldError::new("counts_only", "asks no agent, which `refresh` and `cve` need").into());
+        }
+        let query = v1::InventoryQuery { updates: Some(updates), refresh: request.refresh, ..Default::default() };
         convert::check_inventory_query(&query)?;
         let selector = convert::selector(&request.nodes, &request.labels)?;
         let view = self.api.read(caller, None).await?;
         let state: &State = &view.state;
         let (mut known, mut to_ask) = (Vec::new(), Vec::new());
-        for node in select_among(state, None, &selector)?.iter().map(|id| &state.nodes()[id]) {
+        let selected = select_among(state, None, &selector)?;
+        if request.refresh {
+            caller.authorize_task(state, JobKind::Patch, &selected)?;
+        }
+        for node in selected.iter().map(|id| &state.nodes()[id]) {
             let is_managed = node.task_support.as_ref().is_some_and(|support| support.is_managed);
             if node.pending.is_none() && !is_managed {
                 known.push(last_reported(state, node, "silent", ""));

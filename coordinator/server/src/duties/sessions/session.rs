@@ -398,6 +398,7 @@ impl Reader {
         let v1::Report { number, kind } = report;
         match convert::node_report(node, epoch, kind) {
             Ok(mut report) => {
+                report.report = convert::readable_by_all(report.report, state);
                 self.sets.shorten(state, &mut report);
                 queue.send(PendingReport { number, report, answer, session_ended: self.session_ended.clone() })
             }

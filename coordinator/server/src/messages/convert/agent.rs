@@ -13,7 +13,7 @@ use super::facts::{download_report, prefetch_report, service_facts};
 use super::lock::{lock_claim, machine_orders, sequence_report};
 use super::node::phase;
 use super::task_session::{task_order, task_report, task_support};
-use super::updates::{parse_installation, parse_pending};
+use super::updates::{installation_report, parse_pending};
 use super::{FieldError, optional, required};
 use crate::messages::field::{Keep, masked};
 
@@ -143,7 +143,7 @@ pub fn node_report(
         Kind::Task(task) => task_report(task)?,
         Kind::Pending(pending) => Report::Pending(Arc::new(parse_pending(pending)?)),
         Kind::Losses(losses) => Report::Losses(super::patch::parse_losses(losses)?),
-        Kind::Installed(installed) => Report::Installed(Box::new(parse_installation(installed)?)),
+        Kind::Installed(installed) => installation_report(installed)?,
     };
     Ok(NodeReport { node, epoch, report })
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use rollcall_ident::{NodePattern, ReleaseIdent};
+use rollcall_ident::{CveId, NodePattern, ReleaseIdent};
 use rollcall_proto::v1;
 use rollcall_rollout::{Adoption, AssignedService, Assignment, AssignmentPatch, Selector};
 
@@ -58,6 +58,12 @@ pub fn check_inventory_query(query: &v1::InventoryQuery) -> Result<(), FieldErro
     if let Some(patch) = &query.patch {
         parse_rules(patch.rules.as_ref())?;
         parse_sets(&patch.sets)?;
+    }
+    if let Some(updates) = query.updates.as_ref().filter(|updates| !updates.cve.is_empty()) {
+        updates.cve.parse::<CveId>().map_err(|problem| FieldError::new("cve", problem))?;
+        if updates.security || !updates.packages.is_empty() {
+            return Err(FieldError::new("cve", "takes the place of `packages` and `security`"));
+        }
     }
     let of_updates = query.updates.iter().map(|updates| ("packages", &updates.packages));
     [("packages", &query.packages), ("units", &query.units)].into_iter().chain(of_updates).try_for_each(

@@ -38,7 +38,10 @@ fn as_stored(record: &HistoryRecord, event: &Event) -> v1::Event {
         output: event.output().to_owned(),
         causes: event.clone().into_causes().into_iter().map(cause).collect(),
         installation: match event {
-            Event::PackagesInstalled { installation, .. } => Some(super::updates::installation(installation)),
+            Event::PackagesInstalled { installation, .. } => Some(super::updates::installation(installation, &[])),
+            Event::OffersInstalled { installation, offers, .. } => {
+                Some(super::updates::installation(installation, offers))
+            }
             _ => None,
         },
         feature_level: if let Event::FeatureLevelRaised { level } = event { *level } else { 0 },

@@ -82,6 +82,6 @@ pub use status::{
 };
 pub use task::{add_script, notes_of_task, task, task_head, task_step};
 pub use token::tokens;
-pub use updates::{last_patch, pending};
+pub use updates::{last_patch, pending, readable_by_all};
 pub use upgrade::{refused_by_planner, upgrade, upgrade_intent};
 pub use window::{freeze, group_windows, window};

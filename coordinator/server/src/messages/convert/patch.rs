@@ -38,6 +38,7 @@ pub(super) fn parse_rules(rules: Option<&v1::PatchRules>) -> Result<PatchRules, 
         ungrouped_parallel,
         accept,
         on_failure,
+        packages,
     }) = rules
     else {
         return Ok(PatchRules::default());
@@ -52,6 +53,7 @@ pub(super) fn parse_rules(rules: Option<&v1::PatchRules>) -> Result<PatchRules, 
     };
     Ok(PatchRules {
         is_security_only: *security,
+        packages: patterns("packages", packages)?,
         excluded: patterns("exclude", exclude)?,
         reboot,
         not_restarted: patterns("no_restart", no_restart)?,
@@ -93,9 +95,11 @@ pub(super) fn rules(rules: &PatchRules) -> v1::PatchRules {
         ungrouped_parallel,
         accepted_risks,
         rolls_back_on_failure,
+        packages,
     } = rules;
     v1::PatchRules {
         security: *is_security_only,
+        packages: packages.clone(),
         exclude: excluded.clone(),
         reboot: reboot.to_string(),
         no_restart: not_restarted.clone(),
@@ -235,6 +239,7 @@ pub fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
         failed_scripts,
         put_off,
         differences,
+        matched_patterns: _,
     } = plan;
     at_most("groups", groups.len(), MAX_SERVICES)?;
     let groups = groups.iter().map(|name| required("groups", name)).collect::<Result<BTreeSet<GroupName>, _>>()?;
@@ -307,6 +312,7 @@ pub(super) fn plan(plan: &PatchPlan) -> v1::PatchPlan {
         failed_scripts: plan.failed_scripts,
         put_off: plan.put_off,
         differences: plan.differences,
+        matched_patterns: Vec::new(),
     }
 }
 

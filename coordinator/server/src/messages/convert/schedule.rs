@@ -39,6 +39,9 @@ pub fn parse_spec(spec: Option<v1::ScheduleSpec>) -> Result<ScheduleSpec, FieldE
         spec.ok_or_else(|| missing("spec"))?;
     let default_rules = PatchRules { removes_old_kernels: true, ..PatchRules::default() };
     let patch = patch.map_or(Ok(PatchJob { rules: default_rules, ..PatchJob::default() }), parse_patch_job)?;
+    if !patch.rules.packages.is_empty() {
+        return Err(FieldError::new("patch.rules.packages", "is only for a person's patch"));
+    }
     if !patch.sets.is_empty() {
         return Err(FieldError::new("patch.sets", "must be empty, because each night chooses its versions"));
     }

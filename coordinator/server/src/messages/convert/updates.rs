@@ -2,7 +2,9 @@
 
 use rollcall_ident::{Feature, GroupName, WallTime};
 use rollcall_proto::v1;
-use rollcall_rollout::{Installation, LastPatch, Node, PackageChange, PendingUpdates, State, day_of};
+use rollcall_rollout::{
+    Installation, InstalledOffer, LastPatch, Node, PackageChange, PendingUpdates, Report, State, day_of,
+};
 
 use super::agent::{MAX_DETAIL_BYTES, MAX_SERVICES, at_most};
 use super::facts::{MAX_PLAN_ITEMS, count_beyond};
@@ -74,7 +76,25 @@ pub fn pending(state: &State, node: &Node) -> Option<v1::PendingUpdates> {
     })
 }
 
-pub(super) fn parse_installation(given: v1::Installation) -> Result<Installation, FieldError> {
+pub(super) fn installation_report(given: v1::Installation) -> Result<Report, FieldError> {
+    let offer = |change: &v1::PatchChange| {
+        let since = wall_time("offered_since", given.offered_since.get(&change.name).copied()).ok()??;
+        Some(InstalledOffer { name: cut(change.name.clone()), class: cut(change.class.clone()), since })
+    };
+    let offers: Vec<InstalledOffer> = given.changes.iter().filter_map(offer).collect();
+    let installation = Box::new(parse_installation(given)?);
+    Ok(if offers.is_empty() { Report::Installed(installation) } else { Report::InstalledOffers(installation, offers) })
+}
+
+/// Leaves out what a peer of the previous release can't read. An agent may report before it knows the cluster's level.
+pub fn readable_by_all(report: Report, state: &State) -> Report {
+    match report {
+        Report::InstalledOffers(installation, _) if !state.has(Feature::UrgentFixes) => Report::Installed(installation),
+        report => report,
+    }
+}
+
+fn parse_installation(given: v1::Installation) -> Result<Installation, FieldError> {
     at_most("changes", given.changes.len(), MAX_PLAN_ITEMS)?;
     let version = |text: String| Some(cut(text)).filter(|version| !version.is_empty());
     let change = |it: v1::PatchChange| PackageChange { name: cut(it.name), from: version(it.from), to: version(it.to) };
@@ -90,12 +110,12 @@ pub(super) fn parse_installation(given: v1::Installation) -> Result<Installation
     })
 }
 
-pub(super) fn installation(installation: &Installation) -> v1::Installation {
+pub(super) fn installation(installation: &Installation, offers: &[InstalledOffer]) -> v1::Installation {
     let change = |PackageChange { name, from, to }| v1::PatchChange {
+        class: offers.iter().find(|offer| offer.name == name).map(|offer| offer.class.clone()).unwrap_or_default(),
         name,
         from: from.unwrap_or_default(),
         to: to.unwrap_or_default(),
-        class: String::new(),
     };
     v1::Installation {
         id: installation.id,
@@ -105,6 +125,7 @@ pub(super) fn installation(installation: &Installation) -> v1::Installation {
         at: Some(timestamp(installation.at)),
         failed: installation.has_failed,
         changes: installation.changes.iter().cloned().map(change).collect(),
+        offered_since: offers.iter().map(|offer| (offer.name.clone(), timestamp(offer.since))).collect(),
     }
 }
 

@@ -242,7 +242,11 @@ impl Agent {
 
     fn inventory_for(&self, query: v1::InventoryQuery) -> agent_message::Kind {
         let problem = self.setup.problem.to_owned();
-        let patch = query.patch.as_ref().filter(|_| problem.is_empty()).map(|patch| self.plan(&patch.sets));
+        let patch = query.patch.as_ref().filter(|_| problem.is_empty()).map(|patch| {
+            let patterns = patch.rules.iter().flat_map(|rules| &rules.packages);
+            let matched_patterns = patterns.filter(|pattern| *pattern == PACKAGE).cloned().collect();
+            v1::PatchPlan { matched_patterns, ..self.plan(&patch.sets) }
+        });
         let updates = query.updates.as_ref().and(self.setup.scan.clone());
         let inventory = v1::Inventory { number: query.number, patch, updates, problem, ..Default::default() };
         self.diary.lock().unwrap().queries.push(query);

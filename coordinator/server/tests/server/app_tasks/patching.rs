@@ -5,9 +5,10 @@ use rollcall_proto::v1::job::Kind;
 use rollcall_proto::v1::report;
 
 use super::machine::{DEBIAN, Machine, PACKAGE, Setup};
-use super::{GROUP, assert_refused, await_status, keep_going, patch, plan, run, start, succeed, verb};
+use super::{GROUP, assert_refused, await_status, keep_going, patch, plan, request, run, start, succeed, verb};
 use crate::app_support::agent::{Identity, Session};
 use crate::app_support::cluster::{Cluster, declare};
+use crate::app_support::eventually;
 
 const ROCKY: &str = "rocky-9/x86_64";
 
@@ -214,4 +215,31 @@ async fn patch_run_and_restart_warn_of_a_machine_without_systemd_or_with_an_old_
             "checks no risks and only the groups' health on web-2, where systemd does not run"
         ]
     );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn patch_of_named_packages_needs_a_match_and_reaches_no_older_agent() {
+    let cluster = Cluster::steady(1).await;
+    let (peer, addresses) = (&cluster.peers[0], cluster.addresses());
+    declare(peer, GROUP).await;
+    let new = Setup { scan: Some(v1::UpdateList::default()), ..Setup::new(1, GROUP) }.start(&addresses).await;
+    let old = Setup::new(2, GROUP).start(&addresses).await;
+    let only = |pattern: &str| {
+        let rules = Some(v1::PatchRules { packages: vec![pattern.to_owned()], ..Default::default() });
+        request(Kind::Patch(v1::PatchJob { rules, ..Default::default() }), &[])
+    };
+    let plans = eventually("web-1 has told its level", || async {
+        plan(peer, only(PACKAGE)).await.ok().filter(|plans| plans["web-1"].skipped.is_empty())
+    });
+    assert_eq!(plans.await["web-2"].skipped, "agent_too_old");
+    assert_refused(start(peer, only("libsls3")).await, "no_such_package", "libsls3");
+
+    let done = succeed(peer, only(PACKAGE)).await;
+    assert_eq!(done.task.unwrap().summary, "updates of libssl3");
+    let job = new.diary().jobs.values().next().unwrap().kind.clone();
+    assert!(matches!(job, Some(Kind::Patch(patch)) if patch.rules.as_ref().unwrap().packages == [PACKAGE]));
+    assert_eq!(old.diary().queries, []);
+    assert!(old.diary().jobs.is_empty());
+    let like = v1::TaskRequest { like: done.rollout_id, ..only(PACKAGE) };
+    assert_refused(plan(peer, like).await, "invalid_argument", "`packages`");
 }

@@ -7,6 +7,7 @@ use rollcall_proto::v1::authority_service_client::AuthorityServiceClient;
 use rollcall_proto::v1::log_service_client::LogServiceClient;
 use rollcall_proto::v1::rollout_service_client::RolloutServiceClient;
 use rollcall_proto::v1::task_service_client::TaskServiceClient;
+use rollcall_proto::v1::view_service_client::ViewServiceClient;
 use rollcall_tls::{Connector, Invitation, InvitationKind, Pinned, Secret, files, local_channel};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status};
@@ -108,6 +109,13 @@ async fn no_agent_is_asked_for_a_caller_without_the_rights_for_every_machine() {
         operator.signed(v1::InspectRequest { nodes: vec!["web-2".to_owned()], query, ..Default::default() });
     let inspected = AssignmentServiceClient::new(operator.channel.clone()).inspect(inspection).await;
     assert_refused(inspected, "role_missing", "admin");
+    let refresh =
+        operator.signed(v1::UpdatesRequest { refresh: true, nodes: vec!["web-2".to_owned()], ..Default::default() });
+    assert_refused(
+        ViewServiceClient::new(operator.channel.clone()).updates(refresh).await,
+        "group_not_allowed",
+        OTHER_GROUP,
+    );
     assert!(machines.iter().all(|machine| machine.diary().queries.is_empty()));
 
     let id = timer.start(patch(&["web-3"])).await.unwrap();

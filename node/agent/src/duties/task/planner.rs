@@ -49,7 +49,8 @@ impl Planner {
         if !plan.reboot.is_empty() {
             plan.warnings.0.extend(Self::warnings_about_jobs(rules).await);
         }
-        Ok(PatchPlan { put_off: sentences_about(&put_off, &patch, rules), ..plan })
+        let matched_patterns = Warnings(patch.matched_patterns.clone());
+        Ok(PatchPlan { put_off: sentences_about(&put_off, &patch, rules), matched_patterns, ..plan })
     }
 
     /// Plans and downloads the versions of a task. The services of `groups` restart in any case. Also returns the rules that
@@ -136,6 +137,7 @@ impl Planner {
         }
         Ok(PatchWish {
             is_security_only: rules.is_security_only,
+            packages: rules.packages.clone(),
             exclude: rules.exclude.clone(),
             adopted,
             no_restart: self.spared_units(rules),

@@ -92,7 +92,13 @@ impl Inspector {
             }
             if let Some((asked, (looks, services))) = query.updates.as_ref().zip(lister) {
                 let refusal = "the node is not managed, so it reports no updates";
-                let list = if inventory.managed { looks.list(asked, &services).await } else { Err(refusal.to_owned()) };
+                let list = match inventory.managed {
+                    true if query.refresh || !asked.cve.is_empty() => {
+                        looks.ask_sources(asked, query.refresh, &services, &turn).await
+                    }
+                    true => looks.list(asked, &services).await,
+                    false => Err(refusal.to_owned()),
+                };
                 match list {
                     Ok(list) => inventory.updates = Some(list),
                     Err(problem) => inventory.problem = rollcall_ident::mask_secrets(&problem),

@@ -22,7 +22,7 @@ const PATIENCE: Duration = Duration::from_secs(6);
 
 /// BOUND: these let the answer fit into one message.
 const MAX_PACKAGES: usize = 5_000;
-const MAX_UNITS: usize = 20;
+pub(super) const MAX_UNITS: usize = 20;
 
 /// Follows the agent's looks.
 #[derive(Debug, Clone)]
@@ -45,10 +45,20 @@ impl Looks {
             };
         };
         let (found, context) = found?;
-        let pending = Result::as_ref(&found).map_err(Clone::clone)?;
+        self.list_of(&found, &context, query, services)
+    }
+
+    pub(super) fn list_of(
+        &self,
+        found: &Result<Pending, String>,
+        context: &ScanContext,
+        query: &v1::UpdatesQuery,
+        services: &Services,
+    ) -> Result<v1::UpdateList, String> {
+        let pending = found.as_ref().map_err(Clone::clone)?;
         let groups = packages_of_groups(services);
         let mut list = select(pending, query)?;
-        for row in &mut list.packages {
+        for row in list.packages.iter_mut().chain(&mut list.without_update) {
             row.group = owner_of(pending, &groups, &row.name).cloned().unwrap_or_default();
             let obstacle = context.obstacles.get(&row.name).filter(|obstacle| obstacle.version == row.offered);
             row.obstacle = obstacle.map(|obstacle| mask_secrets(&obstacle.cause).to_string()).unwrap_or_default();
@@ -59,7 +69,7 @@ impl Looks {
             list.interrupted_jobs = put_off.interrupted_jobs(self.node.boot_id);
             list.missing_kernel = pending.unbooted_kernel.clone().map(|kernel| self.missing(kernel));
         }
-        list.counts = Some(rollcall_wire::pending_updates(summarize(&found, &groups)));
+        list.counts = Some(rollcall_wire::pending_updates(summarize(found, &groups)));
         list.follows_installation = pending.basis.installation.unwrap_or_default();
         Ok(list)
     }
@@ -72,7 +82,10 @@ impl Looks {
     }
 
     /// The last look, or the one that is due. One that `is_current` follows the last installation and the last refresh.
-    async fn next(&mut self, is_current: bool) -> Result<(Arc<Result<Pending, String>>, ScanContext), String> {
+    pub(super) async fn next(
+        &mut self,
+        is_current: bool,
+    ) -> Result<(Arc<Result<Pending, String>>, ScanContext), String> {
         loop {
             if self.latest.borrow().is_none() {
                 self.node.look_timing.request_look();
@@ -107,7 +120,14 @@ fn select(pending: &Pending, query: &v1::UpdatesQuery) -> Result<v1::UpdateList,
         (query.packages.is_empty() || names.contains(update.name.as_str()))
             && !(query.security && update.urgency == Urgency::Other)
     });
+    let with_update: BTreeSet<&str> = selected.clone().map(|update| update.name.as_str()).collect();
+    let installed_row = |name: &&str| {
+        let source = pending.sources.get(*name)?.clone();
+        let installed = pending.versions.get(*name).cloned().unwrap_or_default();
+        Some(v1::PackageUpdate { name: (*name).to_owned(), source, installed, ..v1::PackageUpdate::default() })
+    };
     Ok(v1::UpdateList {
+        without_update: names.difference(&with_update).filter_map(installed_row).take(MAX_PACKAGES).collect(),
         packages: selected.by_ref().take(MAX_PACKAGES).map(|update| update_row(pending, update)).collect(),
         more_packages: selected.count().try_into().unwrap_or(u32::MAX),
         matched_patterns,
@@ -131,6 +151,7 @@ pub(in crate::program) fn update_row(pending: &Pending, update: &Update) -> v1::
         class: class_of(Some(&update.urgency)).to_owned(),
         status: status.to_owned(),
         units,
+        offered_since: pending.first_offer_of(update).map(|seconds| prost_types::Timestamp { seconds, nanos: 0 }),
         ..v1::PackageUpdate::default()
     }
 }
@@ -146,15 +167,16 @@ mod tests {
             let query = v1::UpdatesQuery {
                 packages: packages.iter().map(ToString::to_string).collect(),
                 security,
-                is_current: false,
+                ..v1::UpdatesQuery::default()
             };
             let list = select(&machine(), &query).unwrap();
             let rows = list.packages.iter().map(|row| format!("{} {}", row.name, row.status));
+            let rows = rows.chain(list.without_update.iter().map(|row| format!("({})", row.name)));
             format!("{}; {}", rows.collect::<Vec<_>>().join(", "), list.matched_patterns.join(" "))
         };
         assert_eq!(names(&["OpenSSL", "opnssl"], false), "libssl3 held, libssl3 old_running; OpenSSL");
-        assert_eq!(names(&["bash"], false), "; bash");
-        assert_eq!(names(&["nginx*"], false), "nginx-common pending; nginx*");
+        assert_eq!(names(&["bash"], false), "(bash); bash");
+        assert_eq!(names(&["nginx*"], false), "nginx-common pending, (nginx); nginx*");
         assert_eq!(names(&[], true), "libssl3 held, vendor blocked, libssl3 old_running; ");
     }
 }

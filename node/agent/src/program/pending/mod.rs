@@ -5,6 +5,7 @@
 
 mod changes;
 mod list;
+mod sources;
 mod summary;
 
 use std::path::PathBuf;

@@ -93,4 +93,8 @@ pub enum Question {
     PendingInputs,
     /// Gives a [`rollcall_packages::ScanContext`].
     ScanContext(Folders),
+    /// Refreshes the package lists, and gives the message of each source that could not be read.
+    Refresh(Folders),
+    /// Gives a [`rollcall_packages::CveAnswer`] for this id.
+    Cve(Folders, String),
 }

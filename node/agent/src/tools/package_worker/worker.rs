@@ -91,8 +91,12 @@ fn run(job: Job) -> Result<(), Error> {
         Job::Answer(Question::Pending(folders, spared)) => {
             // The priority only protects others.
             let _ = rustix::process::nice(19);
-            print_json(&rollcall_packages::pending(&folders, &spared)?)
+            let mut pending = rollcall_packages::pending(&folders, &spared)?;
+            pending.note_offers(&folders);
+            print_json(&pending)
         }
+        Job::Answer(Question::Refresh(folders)) => print_json(&Transactions::open(folders)?.refresh_lists()?),
+        Job::Answer(Question::Cve(folders, id)) => print_json(&rollcall_packages::look_up_cve(&folders, &id)?),
         Job::Answer(Question::PendingInputs) => print_json(&rollcall_packages::pending_inputs()?),
         Job::Answer(Question::ScanContext(folders)) => print_json(&rollcall_packages::scan_context(&folders)?),
         Job::Work { folders, task, hook } => {

@@ -69,6 +69,7 @@ impl Machine {
     fn select(&self, wish: &PatchWish) -> Result<Selection> {
         let selector = Selector {
             wish,
+            named: PackagePatterns::new(&wish.packages)?,
             excluded: Patterns::new(&wish.exclude)?,
             installed: &self.installed,
             updates: &self.updates,
@@ -86,6 +87,22 @@ impl Machine {
         let left_out = left_out.iter().map(|it| format!("{}={}: {}", it.name, it.to, it.reason));
         [listed(changes)].into_iter().chain(left_out).collect()
     }
+}
+
+#[test]
+fn patterns_take_the_packages_of_a_source_and_what_they_need() {
+    let machine = Machine::with_updates("ssl-lib ssl-tools libc vim redis").needing("ssl-lib", "libc");
+    let only = |pattern: &str, wish: PatchWish| PatchWish { packages: vec![pattern.to_owned()], ..wish };
+    let names = |wish: &PatchWish| {
+        let Selection { changes, left_out, .. } = machine.select(wish).unwrap();
+        let left_out = left_out.iter().map(|update| format!("({} {})", update.name, update.reason));
+        listed(changes.into_iter().map(|change| change.name).chain(left_out))
+    };
+    assert_eq!(names(&only("SSL", PatchWish::default())), "libc ssl-lib ssl-tools");
+    // Only other machines have needed the listed versions of libc and vim.
+    assert_eq!(names(&only("ssl-t*", exactly("ssl-tools=3 libc=3 vim=2.5"))), "ssl-tools");
+    let adopted = vec![Adopted { group: "cache".to_owned(), names: vec!["redis".to_owned()] }];
+    assert_eq!(names(&only("[rv]*", PatchWish { adopted, ..PatchWish::default() })), "vim (redis adopted by cache)");
 }
 
 fn exactly(list: &str) -> PatchWish {

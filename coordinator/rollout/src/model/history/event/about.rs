@@ -6,6 +6,22 @@ use super::Event;
 use crate::model::notify::{Notice, NotifyEvent};
 
 impl Event {
+    /// The event's name, in snake_case.
+    #[must_use]
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Access(event) => event.into(),
+            Self::Store(event) => event.into(),
+            Self::Notify(event) => event.into(),
+            Self::Lock { change, .. } => change.name(),
+            Self::Task(event) => event.name(),
+            Self::Alerts(event) => (&**event).into(),
+            Self::Schedule(event) => (&event.change).into(),
+            Self::Problem(event) => (&**event).into(),
+            other => other.into(),
+        }
+    }
+
     /// The group it is about.
     #[must_use]
     pub fn group(&self) -> Option<&GroupName> {
@@ -58,7 +74,9 @@ impl Event {
             Self::Access(event) => event.group(),
             Self::Alerts(event) => event.group(),
             Self::Notify(_) => self.notice()?.groups.first(),
-            Self::PackagesInstalled { installation, .. } => installation.group.as_ref(),
+            Self::PackagesInstalled { installation, .. } | Self::OffersInstalled { installation, .. } => {
+                installation.group.as_ref()
+            }
             Self::ClusterInitialized { .. }
             | Self::ClusterRecovered { .. }
             | Self::ProfileSet { .. }
@@ -133,7 +151,9 @@ impl Event {
             | Self::TokenEnded { rollout, .. } => Some(*rollout),
             Self::Task(event) => Some(event.rollout),
             Self::Alerts(event) => event.rollout(),
-            Self::PackagesInstalled { installation, .. } => installation.rollout,
+            Self::PackagesInstalled { installation, .. } | Self::OffersInstalled { installation, .. } => {
+                installation.rollout
+            }
             _ => self.notice()?.rollout_id(),
         }
     }
@@ -157,6 +177,7 @@ impl Event {
             | Self::RecheckMissed { node, name, .. }
             | Self::NodeLetGo { node, name }
             | Self::PackagesInstalled { node, name, .. }
+            | Self::OffersInstalled { node, name, .. }
             | Self::HealthOverridden { node, name, .. }
             | Self::StepQueued { node, name, .. }
             | Self::StepEntered { node, name, .. }

@@ -473,27 +473,17 @@ pub enum Event {
     },
     /// Since feature level 9.
     Schedule(Box<crate::model::schedule::ScheduleEvent>),
+    /// Replaces `PackagesInstalled` if the machine knew the offers. Since feature level 11.
+    #[strum(serialize = "packages_installed")]
+    OffersInstalled {
+        node: NodeId,
+        name: NodeName,
+        installation: Box<crate::model::task::Installation>,
+        offers: Vec<crate::model::task::InstalledOffer>,
+    },
     /// INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     LevelTried {
         level: crate::model::testing::next_release::NewLevel,
     },
-}
-
-impl Event {
-    /// The event's name, in snake_case.
-    #[must_use]
-    pub fn name(&self) -> &'static str {
-        match self {
-            Self::Access(event) => event.into(),
-            Self::Store(event) => event.into(),
-            Self::Notify(event) => event.into(),
-            Self::Lock { change, .. } => change.name(),
-            Self::Task(event) => event.name(),
-            Self::Alerts(event) => (&**event).into(),
-            Self::Schedule(event) => (&event.change).into(),
-            Self::Problem(event) => (&**event).into(),
-            other => other.into(),
-        }
-    }
 }

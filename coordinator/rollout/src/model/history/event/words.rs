@@ -48,7 +48,9 @@ impl fmt::Display for Event {
             Self::PeerStandingChanged { peer, standing } => write!(f, "peer {peer} is {}", in_words(*standing)),
             Self::Schedule(event) => event.fmt(f),
             Self::Problem(event) => event.fmt(f),
-            Self::PackagesInstalled { name, installation, .. } => write!(f, "{name} installed {installation}"),
+            Self::PackagesInstalled { name, installation, .. } | Self::OffersInstalled { name, installation, .. } => {
+                write!(f, "{name} installed {installation}")
+            }
             Self::LeaderChanged { peer } => write!(f, "peer {peer} leads"),
             Self::GroupApplied { group } => write!(f, "{group} declared"),
             Self::GroupDeleted { group } => write!(f, "{group} deleted"),

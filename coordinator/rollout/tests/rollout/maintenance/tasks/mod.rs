@@ -57,7 +57,7 @@ fn each(names: &str) -> impl Iterator<Item = &str> {
     names.split_inclusive(char::is_alphabetic)
 }
 
-/// Parses what follows `task`: `patch NODES [PARALLEL] [--keep-going] [--until=TIME] [--unplanned]`,
+/// Parses what follows `task`: `patch NODES [PARALLEL] [--keep-going] [--until=TIME] [--unplanned] [--only=PATTERN]`,
 /// `free [PACKAGE…]` for the oldest suspect versions, `run NODES [PARALLEL] [--group] [--restart] [--now] [--long]`,
 /// `drain NODES [UNTIL] [--waive-majority]`, `rollback NODES [PACKAGE…]` for the latest patch, a verb for the latest task,
 /// `first VERB` for the oldest, or `on NODE VERB` for the node's latest. `--accept=KIND` may end a line.
@@ -75,6 +75,7 @@ pub fn command(world: &World, words: &[&str]) -> Command {
             let mut job = PatchJob { sets: [("debian-12/amd64".to_owned(), versions)].into(), ..PatchJob::default() };
             let ungrouped = words.iter().find_map(|word| word.strip_prefix("--ungrouped-parallel="));
             job.rules.ungrouped_parallel = ungrouped.map_or(0, |count| count.parse().unwrap());
+            job.rules.packages.extend(words.iter().filter_map(|word| word.strip_prefix("--only=")).map(str::to_owned));
             Job::Patch(job)
         }
         "rollback" => {

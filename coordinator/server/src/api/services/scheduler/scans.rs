@@ -76,7 +76,7 @@ impl Scheduler {
     }
 
     async fn ask_for_scans(&self, state: &State, nodes: &[NodeId]) -> Result<Vec<(NodeId, v1::Inventory)>, Status> {
-        let updates = Some(v1::UpdatesQuery { security: true, is_current: true, packages: Vec::new() });
+        let updates = Some(v1::UpdatesQuery { security: true, is_current: true, ..v1::UpdatesQuery::default() });
         let query = Some(v1::InventoryQuery { updates, ..v1::InventoryQuery::default() });
         let request = v1::InspectRequest { query, ..v1::InspectRequest::default() };
         let nodes = nodes.iter().filter_map(|id| state.nodes().get(id)).collect();

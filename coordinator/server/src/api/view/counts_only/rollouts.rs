@@ -66,7 +66,12 @@ fn patch_details(whole: v1::TaskDetails, patch: &PatchJob) -> v1::TaskDetails {
 
 /// What a patch with these rules installs. A machine lacks the updates of each excluded package.
 pub(super) fn installs(rules: &PatchRules) -> String {
-    let updates = if rules.is_security_only { "security updates" } else { "all updates" };
+    let updates = match (rules.is_security_only, rules.packages.is_empty()) {
+        (true, true) => "security updates",
+        (false, true) => "all updates",
+        (true, false) => "security updates of some packages",
+        (false, false) => "updates of some packages",
+    };
     match rules.excluded.len() {
         0 => updates.to_owned(),
         pattern_count => format!("{updates} except those that match {}", counted(pattern_count, "pattern")),
