@@ -222,6 +222,10 @@ fn kernel_that_falls_back_reaches_one_machine_and_the_others_get_the_rest() {
         let report = run_with(setup, &patch);
         assert_counts(&report, [("kernels that fall back", 1), ("reboots", reboot_count), ("machines patched", 3)]);
         assert_counts(&report, [("versions suspected", 1), ("steps of tasks failed", 0), ("tasks succeeded", 1)]);
+        assert_counts(
+            &report,
+            [("boots that hang", 2 - reboot_count), ("reboots into the old kernel", reboot_count - 1)],
+        );
     }
 }
 
@@ -404,13 +408,12 @@ fn rollbacks_violate_nothing_and_reach_each_repair() {
 
 #[test]
 #[ignore = "needs an optimised simulator"]
-fn kernels_violate_nothing_and_reach_both_fallbacks() {
-    let campaign =
-        simulate_wide(&["--faults", "patches,kernels,keep-going,node-power,agent-crash", "--iterations", "5"]);
-    let sums = campaign.lines().find(|line| line.starts_with("in all: ")).expect("a campaign prints its sums");
-    for what in ["kernels that fall back", "reboots into the old kernel", "boots that hang"] {
-        assert!(sums.contains(what), "{what}: {sums}");
-    }
+fn kernels_violate_nothing_and_fall_back() {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
+    command.args(["--size", "quick", "--faults", "patches,kernels,keep-going,node-power", "--iterations", "6"]);
+    let output = command.output().expect("our own program runs");
+    let campaign = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success() && campaign.contains("kernels that fall back"), "{campaign}");
 }
 
 /// In the first seed, a patched machine breaks while it waits for its reboot, and then loses that turn. In the second, a
