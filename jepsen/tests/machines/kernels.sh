@@ -71,6 +71,26 @@ running_kernel() {
     in_guest 'uname -r'
 }
 
+# The release after the one that runs.
+next_release() {
+    printf '%s\n' "${RELEASES[@]}" | grep -xFA1 "$(running_kernel)" | sed -n 2p
+}
+
+# reboot_guest RELEASE: a person reboots it, and that kernel runs afterwards.
+reboot_guest() {
+    local boot query='cat /proc/sys/kernel/random/boot_id'
+    boot=$(in_guest "$query")
+    in_guest 'systemctl reboot'
+    eventually expect "!($boot|*[!0-9a-f-]*|)" in_guest "$query"
+    expect "$1" running_kernel
+}
+
+# own_default RELEASE: without one, GRUB has its stock default again.
+own_default() {
+    local setting=${1:+"GRUB_DEFAULT='gnulinux-advanced-$ROOT_UUID>gnulinux-$1-advanced-$ROOT_UUID'"}
+    expect "*done*" in_guest "echo \"$setting\" >/etc/default/grub.d/own.cfg; update-grub"
+}
+
 suspects() {
     rollcall quarantine list -o json | jq -r '[.suspects[].versions[].name] | sort | join(" ")'
 }
@@ -79,9 +99,10 @@ expect_nothing_of_ours() {
     expect "" in_guest 'find /boot /etc/apt /etc/kernel /etc/systemd/system -name "*rollcall-[kpt]*" -o -name zzz-rollcall -o -name custom.cfg'
 }
 
-# falls_back DEFECT FAILURE [EVENTS]: a new build of the second release comes with another update.
+# falls_back DEFECT FAILURE [EVENTS]: a new build of the next release comes with another update.
 falls_back() {
-    local old=${RELEASES[0]} new=${RELEASES[1]} build on_second
+    local old new build on_second
+    old=$(running_kernel) new=$(next_release)
     on_second=$(installed_version m3 $KERNEL)
     ship_kernel "$new" "$1"
     build=$(<"$SITE/last-build")
@@ -110,9 +131,13 @@ kernel_without_its_root_driver_falls_back() {
     falls_back no-root-driver "did not boot" "no root"
 }
 
-# systemd waits for the network for longer than this deadline, so the agent does not start and can't name the cause.
+# systemd waits for the network for longer than this deadline, so the agent does not start.
 kernel_without_a_network_falls_back() {
-    falls_back no-network "did not boot" "start on ${RELEASES[1]}"
+    falls_back no-network "did not get its network back" "start on $(next_release)"
+}
+
+kernel_without_the_agent_falls_back() {
+    falls_back no-agent "did not boot" "start on $(next_release)"
 }
 
 emergency_mode_falls_back_after_the_check_of_a_disk() {
@@ -125,22 +150,31 @@ kernel_without_the_service_falls_back() {
 
 # The service fails there, so the agent does not keep that kernel.
 grub_reboot_goes_before_the_pin_once() {
-    in_guest 'grub-reboot 0 && systemctl reboot'
-    eventually expect "${RELEASES[1]}" running_kernel
+    expect "" in_guest 'grub-reboot 0'
+    reboot_guest "${RELEASES[1]}"
     expect_not "*rollcall.trial*" in_guest 'cat /proc/cmdline'
     eventually expect '*"reachable"*' in_guest 'cat /var/lib/rollcall-node/tasks/packages/kernel-trial.json'
-    in_guest 'systemctl reboot'
+    reboot_guest "${RELEASES[0]}"
     eventually expect "start on ${RELEASES[0]}" events
     eventually answers 0 "no concerns" status
 }
 
-# The distribution's signal asks for the reboot.
+# The distribution's signal asks for the reboot. Another tool has replaced the file that includes the pin.
 pinned_machine_gets_other_updates_and_reboots_into_its_old_kernel() {
+    in_guest ': >/boot/grub/custom.cfg'
     package tool "$(<"$SITE/last-build").1" && after_install='touch /run/reboot-required' && ship && index_packages
     night incomplete
     expect "drain,start on ${RELEASES[0]},undrain" events
     expect "$version" in_guest "dpkg-query -Wf '\${Version}' tool"
     answers 0 "m2: it * with kernel ${RELEASES[1]}, and has fallen back" schedule list nightly
+}
+
+failed_kernel_is_missing_across_boots_and_becomes_overdue() {
+    eventually answers 0 "linux-image-${RELEASES[1]} * m2" updates
+    set_schedule --nodes "$PATCHED" --overdue-after 1s
+    eventually answers 1 "has been due on m2*for 1s or more" status
+    set_schedule --nodes "$PATCHED"
+    eventually answers 0 "no concerns" status
 }
 
 # With only two releases, it is a new build of the second.
@@ -150,7 +184,7 @@ next_kernel_is_kept() {
     night complete
     expect "drain,start on $next,undrain" events
     expect_nothing_of_ours
-    expect "inactive 0" in_guest 'echo $(systemctl is-active rollcall-kernel-trial) $(cat /proc/sys/kernel/panic)'
+    expect "inactive 0" in_guest 'systemctl start sysinit.target; echo $(systemctl is-active rollcall-kernel-trial) $(cat /proc/sys/kernel/panic)'
     expect "" suspects
     [[ $PATCHED != *m3* ]] || expect_package m3 $KERNEL "$(<"$SITE/last-build")"
     [ "$FIRMWARE" = bios ] || expect "*Secure boot enabled*" in_guest dmesg
@@ -163,7 +197,8 @@ cut_power_at() {
 
 # A cut during the trial looks like a kernel that hangs.
 power_cut_at_each_stage_leaves_a_machine_that_boots() {
-    local old=${RELEASES[2]} new=${RELEASES[3]} stage
+    local old new stage
+    old=$(running_kernel) new=$(next_release)
     in_guest "touch /hold-installed /hold-armed /hold-$new; sync"
     ship_kernel "$new"
     rollcall schedule start nightly >/dev/null
@@ -181,14 +216,26 @@ power_cut_at_each_stage_leaves_a_machine_that_boots() {
     expect_nothing_of_ours
 }
 
-# Nothing updates the menu, so there is no trial.
-old_kernel_pauses_the_patch_without_a_second_reboot() {
-    local old new=${RELEASES[4]} patch boot
-    old=$(running_kernel)
-    in_guest 'chmod -x /etc/kernel/postinst.d/zz-update-grub; mkdir -p /etc/default/grub.d; echo "set superusers=" >/boot/grub/custom.cfg'
+plan_and_survey_name_what_prevents_a_fallback() {
+    local new own="no fallback, because GRUB has a default of your own"
+    new=$(next_release)
     ship_kernel "$new"
+    own_default "$(running_kernel)"
+    expect "*$own*" in_guest 'rollcall-node survey'
+    answers 0 "linux-image-$new*reboot no" patch --nodes m2 --dry-run
+    own_default ""
+    in_guest 'echo "set default=0" >/boot/grub/custom.cfg'
+    answers 0 "linux-image-$new*reboot yes*$own" patch --nodes m2 --dry-run
+    in_guest 'echo "set superusers=" >/boot/grub/custom.cfg'
     answers 0 "linux-image-$new*reboot yes*no fallback, because GRUB has a password" patch --nodes m2 --dry-run
     in_guest 'rm /boot/grub/custom.cfg'
+}
+
+# Nothing updates the menu, so there is no trial.
+old_kernel_pauses_the_patch_without_a_second_reboot() {
+    local old new patch boot
+    old=$(running_kernel) new=$(next_release)
+    in_guest 'chmod -x /etc/kernel/postinst.d/zz-update-grub'
     answers 0 succeeded patch --nodes m2 --reboot never --yes
     expect_pending m2 "0 *$new*"
     expect_nothing_of_ours
@@ -200,12 +247,41 @@ old_kernel_pauses_the_patch_without_a_second_reboot() {
     answers 1 "$new" rollout retry "$patch" --watch --fail-on-pause
     expect "$boot" boot_of m2
 
-    in_guest update-grub
+    expect "*done*" in_guest 'chmod +x /etc/kernel/postinst.d/zz-update-grub; update-grub'
     answers 0 "" rollout abort "$patch"
     answers 0 succeeded rollout reboot app.default --watch
     expect "*,drain,start on $new,undrain" events
     expect "*rollcall.trial*" in_guest 'cat /proc/cmdline'
     eventually expect_nothing_of_ours
+}
+
+pin_outlasts_rollcall_and_a_reinstallation_of_the_failed_kernel() {
+    local failed
+    failed=$(next_release)
+    apt_in_guest purge rollcall-node
+    apt_in_guest install --reinstall "linux-image-$failed"
+    reboot_guest "$(running_kernel)"
+}
+
+own_default_goes_before_the_pin() {
+    local failed
+    failed=$(next_release)
+    own_default "$failed"
+    reboot_guest "$failed"
+    own_default ""
+    expect "*set default=*" in_guest 'cat /boot/grub/rollcall-pin.cfg'
+}
+
+newer_kernel_by_plain_apt_ends_the_pin() {
+    ship_kernel "${RELEASES[-1]}"
+    apt_in_guest update
+    apt_in_guest install $KERNEL
+    expect_nothing_of_ours
+    reboot_guest "${RELEASES[-1]}"
+}
+
+apt_in_guest() {
+    expect "*exit code 0" in_guest "DEBIAN_FRONTEND=noninteractive apt-get -qy $* </dev/null; echo exit code \$?"
 }
 
 # expect_pending MACHINE "UPDATES REBOOT"
@@ -228,15 +304,26 @@ run_kernel_cases() {
     done
 }
 
-# with_bios RELEASE…: five releases, the oldest first. m1 is the peer.
-with_bios() {
+# with_bad_kernels RELEASE…: three releases, the oldest first. m1 is the peer.
+with_bad_kernels() {
     RELEASES=("$@") FIRMWARE=bios ROOT_FS=ext4 PATCHED=m2,m3
     prepare_site m1
     start_guest
     run_kernel_cases kernel_that_panics_falls_back pinned_machine_gets_other_updates_and_reboots_into_its_old_kernel \
-        kernel_without_its_root_driver_falls_back kernel_without_a_network_falls_back \
-        emergency_mode_falls_back_after_the_check_of_a_disk kernel_without_the_service_falls_back \
-        grub_reboot_goes_before_the_pin_once next_kernel_is_kept power_cut_at_each_stage_leaves_a_machine_that_boots old_kernel_pauses_the_patch_without_a_second_reboot
+        failed_kernel_is_missing_across_boots_and_becomes_overdue kernel_without_its_root_driver_falls_back \
+        kernel_without_a_network_falls_back emergency_mode_falls_back_after_the_check_of_a_disk \
+        kernel_without_the_service_falls_back grub_reboot_goes_before_the_pin_once next_kernel_is_kept
+}
+
+# with_power_cuts_and_people RELEASE…: five releases, the oldest first. m1 is the peer.
+with_power_cuts_and_people() {
+    RELEASES=("$@") FIRMWARE=bios ROOT_FS=ext4 PATCHED=m2
+    prepare_site m1
+    start_guest
+    run_kernel_cases power_cut_at_each_stage_leaves_a_machine_that_boots plan_and_survey_name_what_prevents_a_fallback \
+        old_kernel_pauses_the_patch_without_a_second_reboot kernel_without_the_agent_falls_back \
+        pin_outlasts_rollcall_and_a_reinstallation_of_the_failed_kernel own_default_goes_before_the_pin \
+        newer_kernel_by_plain_apt_ends_the_pin
 }
 
 # with_secure_boot OLD NEW: the guest is the only peer. GRUB can't write to btrfs, so it needs the EFI partition.

@@ -40,6 +40,7 @@ ship_kernel() {
         no-root-driver) cp "$SITE/shared/$1/initrd-without-disk" "$files/boot/initrd.img-$1" ;;
         no-network) find "$files" -name 'virtio_net.ko*' -delete ;;
         no-service) find "$files" -name 'loop.ko*' -delete ;;
+        no-agent) printf '[Unit]\nConditionKernelVersion=!=%s\n' "$1" | with_file /usr/lib/systemd/system/rollcall-node.service.d/dead.conf ;;
         emergency) find "$files" -name 'vfat.ko*' -delete && with_long_fsck "$1" ;;
     esac
     ship

@@ -33,7 +33,14 @@ fn run_guest(suite: Suite, releases: &[String], boot_packages: &[&str], function
 #[test]
 #[ignore = "needs QEMU, which only --slow and --full install"]
 fn bad_kernels_fall_back_and_the_next_one_is_kept_with_bios() {
-    run_guest(Suite::Debian12, &newest_kernels("bookworm", "6.1.0-", 5), &["grub-pc-bin"], "with_bios");
+    run_guest(Suite::Debian12, &newest_kernels("bookworm", "6.1.0-", 3), &["grub-pc-bin"], "with_bad_kernels");
+}
+
+#[test]
+#[ignore = "needs QEMU, which only --slow and --full install"]
+fn machine_boots_after_power_cuts_and_a_persons_changes() {
+    let releases = newest_kernels("bookworm", "6.1.0-", 5);
+    run_guest(Suite::Debian12, &releases, &["grub-pc-bin"], "with_power_cuts_and_people");
 }
 
 #[test]
