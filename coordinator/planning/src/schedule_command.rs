@@ -36,6 +36,10 @@ pub fn options_of(spec: &v1::ScheduleSpec) -> Vec<String> {
     options.extend((spec.parallel > 1 || ungrouped > 1).then(|| ("parallel", spec.parallel.to_string())));
     options.extend((ungrouped > 1).then(|| ("ungrouped-parallel", ungrouped.to_string())));
     options.extend((patch.timeout_ms > 0).then(|| ("timeout", Millis(patch.timeout_ms).to_string())));
+    if !spec.follow.is_empty() {
+        options.push(("follow", spec.follow.clone()));
+        options.extend(spec.min_age_ms.map(|min_age_ms| ("min-age", Millis(min_age_ms).to_string())));
+    }
     options.push(("overdue-after", Millis(spec.overdue_after_ms).to_string()));
     let quoted = |value: &str| shlex::try_quote(value).map_or_else(|_| format!("{value:?}"), Into::into);
     let mut words = Vec::from_iter(options.iter().map(|(option, value)| format!("--{option} {}", quoted(value))));

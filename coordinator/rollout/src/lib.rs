@@ -58,7 +58,6 @@ pub use derived::schedule_warnings::schedule_warnings;
 pub use derived::shorten::shortened;
 pub use derived::status::{
     LockOrder, Redundancy, SequenceOrder, ServiceOrder, lock_waits_for, outage_in, redundancy_without, trouble_in,
-    trouble_of_member,
 };
 pub use model::access::{
     Access, AccessCommand, AccessEvent, AccessRejection, Applicant, CaCertificates, Enrolment, Expiry, Grant,
@@ -93,6 +92,7 @@ pub use model::policy::{
 };
 pub use model::problem::{MAX_PROBLEMS, Problem, ProblemChanges, ProblemEvent, ProblemKey};
 pub use model::problem_subject::ProblemSubject;
+pub use model::schedule::{Follow, Offer, OfferKey, StagingRecord, StagingTrouble, StagingWait, WaitCause};
 pub use model::schedule::{
     GroupOutcome, GroupPart, GroupVerdict, LackedUpdate, LeftMachine, LeftReason, MachineOutcome, MachineScan,
     MissingKernel, Occurrence, OccurrenceOutcome, OccurrenceResult, Ping, PlannedUpgrade, PutOff, Remainder,
@@ -114,6 +114,7 @@ pub use model::store::{
     Archive, ArchiveFormat, Need, Size, Store, StoreCommand, StoreEvent, StoreLimits, StoreRejection, StoredFile,
     StoredRelease,
 };
+pub use model::task::StagedVersions;
 pub use model::task::{
     DrainJob, Installation, InstalledOffer, Job, JobKind, KernelFallback, LastPatch, LeftByPatch, LeftOutPackage,
     LeftStep, Loss, MachineRepair, MachineStep, Machines, OfMachines, PatchChange, PatchJob, PatchPlan, PatchRollback,
@@ -134,5 +135,8 @@ pub use rules::invariants::{Violation, check};
 pub use rules::releases::follow::{PromotionEffect, StayReason, promotion_effects};
 pub use rules::releases::routine_upgrade::RoutineUpgrade;
 pub use rules::schedule::ScheduleHalt;
+pub use rules::schedule::offers::{Following, PendingPackage, dependency_wait};
+pub use rules::schedule::passed_versions;
+pub use rules::schedule::staging::{is_same_version, trouble_of_machine};
 pub use rules::work::suspects::BarredVersions;
 pub use rules::work::turn_rules::TurnRule;

@@ -58,7 +58,7 @@ pub use patch::{
 };
 pub use patch::{CveAnswer, Finding, Verdict, look_up_cve};
 pub use patch::{
-    Fallback, KernelTrials, NoFallback, Trial, TrialStage, TrialTerms, UnbootedKernel, present_routes,
+    Fallback, KernelTrials, NoFallback, Trial, TrialStage, TrialTerms, UnbootedKernel, UnusedVersions, present_routes,
     source_address_for,
 };
 pub use patterns::check_patterns;

@@ -43,6 +43,8 @@ pub struct Loss {
     pub patch: Option<RolloutId>,
     /// It has lasted long enough to need a person.
     pub is_lasting: bool,
+    /// The packages of that patch which the unit has used. Empty if that is unknown.
+    pub packages: Vec<String>,
 }
 
 /// The node's side of its lock and its disruption.

@@ -36,9 +36,9 @@ pub fn report(number: u64, report: Report) -> v1::AgentMessage {
     v1::AgentMessage { kind: Some(v1::agent_message::Kind::Report(report)) }
 }
 
-fn loss(Loss { names, detail, patch, is_lasting }: Loss) -> v1::MachineLoss {
+fn loss(Loss { names, detail, patch, is_lasting, packages }: Loss) -> v1::MachineLoss {
     let patch_id = patch.map(|id| id.to_string()).unwrap_or_default();
-    v1::MachineLoss { names, detail: mask_secrets(&detail), patch_id, lasting: is_lasting }
+    v1::MachineLoss { names, detail: mask_secrets(&detail), patch_id, lasting: is_lasting, packages }
 }
 
 /// Converts a status, for a report or a hello.

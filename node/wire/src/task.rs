@@ -105,6 +105,8 @@ pub fn patch_rules(query: &v1::PatchQuery) -> Result<PatchRules, OrderError> {
     let wire = query.rules.clone().unwrap_or_default();
     let keep_going = query.keep_going.as_ref().map(|given| KeepGoing {
         takes_unlisted: given.takes_unlisted,
+        lists_all: given.lists_all,
+        keeps_lists: given.keeps_lists,
         accepted_risks: given.puts_off_risks.then_some(wire.accept),
     });
     let suspects = query.keep_going.as_ref().map(|it| &it.suspects).or(query.guards.as_ref().map(|it| &it.suspects));

@@ -291,6 +291,8 @@ features! {
         MailDelivery,
         /// `rules/concerns` alone decides what needs a person, and each concern has a typed subject.
         TypedConcerns,
+        /// A schedule can follow another, and agents say which versions are in use.
+        Staging,
         /// A patch's turn outlasts the trial of a kernel. After a fallback, only that kernel is suspect, and it counts as missing.
         KernelTrials,
         /// A patch can name its packages. Agents refresh their lists and look up a CVE on request, and an installation records

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use rollcall_ident::{Feature, Length, Risk, UserName};
+use rollcall_ident::{Feature, Length, Millis, Risk, UserName};
 use rollcall_proto::v1;
 
 use crate::commands::notify::settings::read_if_named;
@@ -34,12 +34,13 @@ Examples:
   rollcall schedule set nightly --start 03:00 --length 3h --time-zone Europe/Berlin
   rollcall schedule set web --days sat --start 22:00 --length 4h --nodes 'web-*' --parallel 3
   rollcall schedule set monthly --days 2nd-tue --start 3am --length 3h --ping-url-file ping.txt
+  rollcall schedule set prod --start 03:00 --length 3h --follow staging --min-age 20h
 
 A new schedule takes a bad update back. It is exclusive too, if it runs daily, excludes nothing, and
 you have a run's rights. It waits for its next opening.
 
-Setting a schedule again replaces all options, but keeps the ping, --on-failure and --exclusive
-unless you name them. Work that has started goes on.
+Setting a schedule again replaces all options, but keeps the ping, --follow, --on-failure and
+--exclusive unless you name them. Work that has started goes on.
 
 --exclusive adds the drop-in rollcall-exclusive.conf to the services of unattended-upgrades and
 dnf-automatic. The block lasts through reboots, holds and freezes. It ends at once if the schedule
@@ -96,6 +97,15 @@ pub struct SetArgs {
     /// How long a machine may have a security update pending, or be unknown, before that is a concern
     #[arg(long, value_name = "DURATION", default_value = "14d")]
     overdue_after: Length,
+    /// Install only the versions that this other schedule's machines run, and leave those machines out [default: keep it]
+    #[arg(long, value_name = "SCHEDULE")]
+    follow: Option<UserName>,
+    /// How long a version must have run well there [default: 20h]
+    #[arg(long, value_name = "DURATION")]
+    min_age: Option<Millis>,
+    /// Follow no other schedule any more
+    #[arg(long, conflicts_with_all = ["follow", "min_age"])]
+    no_follow: bool,
     /// Block unattended-upgrades and dnf-automatic while this schedule works; needs a run's rights [default: see below]
     #[arg(long)]
     exclusive: bool,
@@ -165,7 +175,14 @@ async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
         (Some(OnFailure::Rollback) | None, _) => "rollback".to_owned(),
     };
     patch.rules.get_or_insert_default().on_failure = on_failure;
+    let followed = stored.as_ref().filter(|stored| !args.no_follow && !stored.follow.is_empty());
+    let follow = args.follow.as_ref().map(ToString::to_string).or(followed.map(|stored| stored.follow.clone()));
+    if follow.is_none() && args.min_age.is_some() {
+        return Err(Failure::Usage("--min-age needs --follow, with the schedule whose machines go first".to_owned()));
+    }
     let mut spec = v1::ScheduleSpec {
+        follow: follow.clone().unwrap_or_default(),
+        min_age_ms: args.min_age.map(|age| age.0).or(followed.and_then(|stored| stored.min_age_ms)),
         window: Some(window.into_wire()),
         nodes,
         labels,
@@ -198,6 +215,9 @@ async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
         answer => answer?,
     };
     let mut view = SchedulePreviewView::from(preview);
+    if view.schedule.follow != follow {
+        return Err(Failure::Usage("--follow needs peers of version 0.8; this one would ignore it".to_owned()));
+    }
     view.effects.extend(why_not_exclusive.map(|why| {
         format!(
             "it does not block unattended-upgrades or dnf-automatic, because {why}; they may install what it takes back"

@@ -75,6 +75,9 @@ fn work(schedule: &v1::Schedule, content: &v1::ScheduleView) -> Html {
                     dt { "Machines" }
                     dd { (plain(&names)) @if !labels.is_empty() { " with " (plain(&labels.join(", "))) } }
                 }
+                @if !spec.follow.is_empty() {
+                    div { dt { "Follows" } dd { (schedule_link(&spec.follow)) ", after " (duration(spec.min_age_ms())) } }
+                }
                 div { dt { "At a time" } dd { "up to " (counted(spec.parallel.max(1), "machine")) } }
                 div {
                     dt { "Reboots" }

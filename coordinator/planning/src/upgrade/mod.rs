@@ -17,7 +17,7 @@ mod wish;
 
 pub use base::Base;
 pub use edition::{Edition, Edits};
-pub use planning::{Lists, Planning};
+pub use planning::{Lists, Planning, WAIVED_AGE};
 pub use subject::Subject;
 
 /// The reason with which a peer refuses an upgrade whose release it can't read or copy. The CLI then plans it.

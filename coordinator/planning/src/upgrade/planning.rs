@@ -10,6 +10,9 @@ use super::subject::is_present;
 use super::{Base, Edition, Edits, Subject, members, moved_groups, wish};
 use crate::{Cluster, Inspected, bare_release, hop_from_wire, package_version};
 
+/// Follows the versions in the summary of a night's upgrade that has not waited for their age.
+pub const WAIVED_AGE: &str = " (the age is waived)";
+
 /// Which package lists the members answer from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lists {
@@ -68,7 +71,8 @@ impl Planning {
         let current = present.settings.pins(survey.first_package_beside(&present.settings.extra_packages()));
         let package = edits.packages.first().unwrap_or(&current.own.package);
         let changes_settings = is_edited || edits.are_values_swapped;
-        let wish = wish::resolve(intent, subject, changes_settings, (package, survey.manager()), cluster).await?;
+        let wish =
+            wish::resolve(intent, subject, changes_settings, (package, &current, survey.manager()), cluster).await?;
         let mut versions = wish::version_settings(&wish, &recipe, survey.manager(), cluster).await?;
         versions.retain(|key, _| !edits.values.contains_key(key));
         recipe.set(&versions)?;
@@ -239,7 +243,7 @@ fn outline(base: &Base, decision: &Decision, wish: &Wish, recipe: &Recipe) -> v1
         verdict: if choice.may_be_installed { UpgradeVerdict::UpToDate } else { UpgradeVerdict::Waiting }.into(),
         target: base.release.ident.to_string(),
         pins: choice.pins.all().cloned().map(pin).collect(),
-        summary: choice.text(),
+        summary: choice.text() + if matches!(wish, Wish::Proven(proven) if proven.is_waived) { WAIVED_AGE } else { "" },
         one_way: decision.is_one_way,
         next: decision.next.clone().map(|next| next.0).unwrap_or_default(),
         can_finalize: !choice.moves.is_empty() && !recipe.pack().text("hooks/finalize").is_empty(),

@@ -6,28 +6,31 @@ use rollcall_ident::{GroupName, Millis};
 use rollcall_proto::v1::{self, Health};
 use rollcall_release::recipes::{Recipe, VERSION, Values};
 use rollcall_upgrades::upgrade::{Aim, Intent, Proven, Source, Wish};
-use rollcall_upgrades::{Manager, Refusal, is_named};
+use rollcall_upgrades::{Manager, Pins, Refusal, is_named};
 
 use super::history::{self, age_of};
 use super::subject::{Subject, is_present};
 use crate::{Cluster, bare_release};
 
-/// `package` is the group's own system package.
+/// `package` is the group's own system package, and `present` has the versions of its release.
 pub(super) async fn resolve<C: Cluster>(
     intent: &Intent,
     subject: &Subject,
     changes_settings: bool,
-    (package, manager): (&str, Manager),
+    (package, present, manager): (&str, &Pins, Manager),
     cluster: &C,
 ) -> Result<Wish, C::Error> {
     let Subject { policy, stored, .. } = subject;
     match intent.aim(policy.upgrade_from().parse().ok(), Millis(policy.upgrade_min_age_ms()), changes_settings) {
         Aim::Newest => Ok(Wish::Newest),
         Aim::Kept => Ok(Wish::Kept),
-        Aim::ProvenIn(group, min_age) => match proven_in(&group, min_age, package, manager, cluster).await? {
-            Err(refusal) if intent.from.is_none() => Err(Refusal::NothingToTake(refusal.to_string()).into()),
-            proven => Ok(Wish::Proven(Box::new(proven?))),
-        },
+        Aim::ProvenIn(group, min_age) => {
+            let waiver = intent.waives_age_after.map(|patience| (present, patience));
+            match proven_in(&group, (min_age, waiver), package, manager, cluster).await? {
+                Err(refusal) if intent.from.is_none() => Err(Refusal::NothingToTake(refusal.to_string()).into()),
+                proven => Ok(Wish::Proven(Box::new(proven?))),
+            }
+        }
         Aim::Named(version) => {
             let without_epoch = version.rsplit(':').next().unwrap_or(&version);
             let release = stored.idents().rfind(|release| is_named(release.version(), without_epoch));
@@ -40,7 +43,7 @@ pub(super) async fn resolve<C: Cluster>(
 
 async fn proven_in<C: Cluster>(
     name: &GroupName,
-    min_age: Millis,
+    (min_age, waiver): (Millis, Option<(&Pins, Millis)>),
     package: &str,
     manager: Manager,
     cluster: &C,
@@ -52,7 +55,11 @@ async fn proven_in<C: Cluster>(
         let current = cluster.release(&release).await??;
         history.pins.insert(release, current.recipe.settings.pins(package));
     }
-    let proven = history.proven_in(&source_of(&other, now_ms), min_age, manager);
+    let source = source_of(&other, now_ms);
+    let proven = match waiver {
+        Some(waiver) => history.proven_at_night(&source, min_age, waiver, manager),
+        None => history.proven_in(&source, min_age, manager),
+    };
     if let Ok(Proven { younger: Some((pins, age)), .. }) = &proven {
         let version = pins.own.versions_text();
         let age = Millis::from_secs(age.0 / 1000);

@@ -128,6 +128,7 @@ impl State {
             Err(_) => (&Actor::coordinator(), None, None),
         };
         let (watched, surroundings) = (concerns::announce::Watched::of(self), task::Surroundings::of(self));
+        let stagings = schedule::StagingSources::of(self);
         let mut transition = Transition::begin(self, revision, now, actor, reason, proposal.expected_revision);
         (transition.proof, transition.limit) = (proof, limit.unwrap_or_default());
         transition.accepted = proposal.command.accepting_part().map(|part| &part.accepted);
@@ -146,6 +147,7 @@ impl State {
         transition.follow_shared_versions();
         transition.follow_drains();
         transition.reconcile_tasks(&surroundings);
+        transition.follow_stagings(stagings.as_ref());
         transition.follow_schedules();
         transition.follow_watches();
         transition.announce(&watched);
@@ -340,7 +342,14 @@ fn may_emit_no_event(command: &Command) -> bool {
         );
     }
     if let Command::Schedule(command) = command {
-        return matches!(command.verb, ScheduleVerb::NoteScans { .. } | ScheduleVerb::NotePing { .. });
+        return matches!(
+            command.verb,
+            ScheduleVerb::NoteScans { .. }
+                | ScheduleVerb::NotePing { .. }
+                | ScheduleVerb::NoteVersions { .. }
+                | ScheduleVerb::NoteOffers { .. }
+                | ScheduleVerb::NoteDependents { .. }
+        );
     }
     if let Command::Alerts(command) = command {
         return !command.is_from_admin();

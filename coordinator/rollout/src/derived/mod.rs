@@ -21,4 +21,5 @@ pub(crate) mod schedule;
 pub(crate) mod schedule_history;
 pub(crate) mod schedule_warnings;
 pub(crate) mod shorten;
+pub(crate) mod staging;
 pub(crate) mod status;

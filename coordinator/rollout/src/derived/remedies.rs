@@ -5,6 +5,7 @@ use rollcall_ident::{GroupName, RolloutId, UserName};
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::derived::explain::{advice_on, away_advice, release, task_advice, upgrade_advice};
 use crate::derived::night::halted_work;
+use crate::derived::staging::{end_of_trouble, end_of_wait};
 use crate::model::answer::WaitingOn;
 use crate::model::schedule::{
     GroupOutcome, GroupPart, LeftReason, OccurrenceOutcome, OccurrenceResult, PutOff, ScheduleSpec,
@@ -129,6 +130,14 @@ pub(crate) fn remedy(state: &State, name: &UserName, node: &Node, reason: &LeftR
             let updates = remainders.filter(|other| other.reason == *reason).flat_map(|other| &other.updates);
             of_adopted(state, group, *outcome, &Vec::from_iter(updates.map(|update| update.version.as_str())))
         }
+        LeftReason::Staging(wait) => {
+            let remainders = schedule.into_iter().flat_map(|schedule| schedule.remainders_of(node.id));
+            let first = remainders.filter(|other| other.reason == *reason).find_map(|other| other.updates.first());
+            let has_first = |group: &&GroupName| {
+                schedule.zip(first).is_some_and(|(own, update)| own.offer_on(node, &update.name, Some(group)).is_some())
+            };
+            end_of_wait(wait, node.services.keys().find(has_first))
+        }
         LeftReason::DeadSources(_) => format!("repair or remove that source on {own}").into(),
         LeftReason::NoSystemSource(_) => {
             format!("restore the distribution's sources or its subscription on {own}").into()
@@ -174,6 +183,7 @@ fn of_wait(state: &State, name: &UserName, node: &Node, wait: &WaitingOn) -> Adv
     match wait {
         WaitingOn::MachineNeeded { on, .. } => of_wait(state, name, node, on),
         WaitingOn::NodeAway { .. } => of_absence(state, name, node),
+        WaitingOn::Patch(PatchWait::StagingUnwell { trouble, .. }) => end_of_trouble(trouble),
         WaitingOn::NodeHeld { .. } => node.hold.as_ref().map(|_| release(&node.name)).into(),
         _ => match lost.find(|other| other.is_departed()).or_else(in_turn) {
             Some(lost) => away_advice(state, lost, None),
@@ -207,6 +217,7 @@ fn schedule_by_day(name: &UserName, spec: &ScheduleSpec, node: &Node) -> String 
         line += &format!(" --days {}", Vec::from_iter(window.days.iter().map(ToString::to_string)).join(","));
     }
     line += &options_of_choice(&patch.rules);
+    line.extend(spec.follows.iter().map(|follow| format!(" --follow {} --min-age {}", follow.staging, follow.min_age)));
     line.extend((!patch.rules.removes_old_kernels).then_some(" --keep-old-kernels"));
     line.extend(patch.rules.not_restarted.iter().map(|pattern| format!(" --no-restart {}", quoted(pattern))));
     line.extend(patch.rules.accepted_risks.iter().map(|risk| format!(" --accept {risk}")));

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rollcall_ident::{GroupName, Millis, NodeName, StableSort as _, WallTime, is_database};
 
 use crate::derived::plan::{Stop, effect, loss_of_clients, losses_by_needed_units, parallel_limits};
+use crate::derived::staging::{staging_effects, staging_obstacles};
 use crate::model::answer::NameList;
 use crate::model::policy::{FailureAction, Mode};
 use crate::model::schedule::Schedule;
@@ -90,7 +91,8 @@ pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
         }
         adopted.extend(pending.package_groups.iter().map(GroupName::as_str));
     }
-    let mut sentences = remarks.into_sentences();
+    let mut sentences = staging_effects(state, schedule);
+    sentences.extend(remarks.into_sentences());
     let patch = Job::Patch(schedule.spec.patch.clone());
     let machines = schedule.machines_in(state).map(|node| (node, None));
     sentences.extend(parallel_limits(state, &patch, schedule.spec.parallel, machines));
@@ -117,6 +119,7 @@ pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
         }
     }
     adopted.retain(|group| upgraded.binary_search(group).is_err());
+    adopted.retain(|group| group.parse().ok().and_then(|group| state.follower_upgrading(&group)).is_none());
     if !adopted.is_empty() {
         sentences
             .push(format!("it leaves the packages of {} to `rollcall upgrade`", Vec::from_iter(adopted).join(", ")));
@@ -168,6 +171,7 @@ pub fn schedule_obstacles(state: &State, schedule: &Schedule, now: WallTime) -> 
     let mut sentences = remarks.into_sentences();
     let groups = state.groups.values().filter(|group| takes_scheduled_upgrades(group));
     sentences.extend(groups.filter_map(|group| obstacle_of_group(state, schedule, group)).take(MAX_SENTENCES));
+    sentences.extend(staging_obstacles(state, schedule, now));
     if schedule.machines_in(state).next().is_none() {
         sentences.push("it selects no machine".to_owned());
     }
@@ -181,12 +185,14 @@ pub fn schedule_obstacles(state: &State, schedule: &Schedule, now: WallTime) -> 
 
 fn obstacle_of_group(state: &State, schedule: &Schedule, group: &Group) -> Option<String> {
     let Group { name, policy, .. } = group;
-    let lacking = state.members(group).filter(|(node, _)| !schedule.spec.selects(node));
+    if !state.members(group).any(|(node, _)| schedule.spec.selects(state, node)) {
+        return None;
+    }
+    let lacking = state.members(group).filter(|(node, _)| !schedule.spec.may_upgrade_member(state, node));
     let mut lacking: Vec<&NodeName> = lacking.map(|(node, _)| &node.name).collect();
     if !lacking.is_empty() {
         lacking.stable_sort();
-        let is_partly_covered =
-            lacking.len() < group.members.len() && !state.schedules.values().any(|other| other.upgrades(state, group));
+        let is_partly_covered = !state.schedules.values().any(|other| other.upgrades(state, group));
         let lacking = NameList::of(lacking.iter().copied(), lacking.len());
         return is_partly_covered.then(|| format!("it never upgrades {name}, because it does not select {lacking}"));
     }

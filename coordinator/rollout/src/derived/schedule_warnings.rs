@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use rollcall_ident::{Millis, NodeName, UserName, WallTime};
 
+use crate::derived::staging::staging_obstacles;
 use crate::model::answer::NameList;
 use crate::model::notify::NoticeKind;
 use crate::model::policy::day_of;
@@ -23,7 +24,10 @@ pub fn schedule_warnings(state: &State, name: &UserName, now: WallTime) -> Vec<S
     let schedule = &state.schedules[name];
     let overlaps = overlaps(state, name).into_iter().map(|overlap| overlap.text);
     let of_machines = missing_sources(state, schedule).into_iter().chain(ended_support(state, schedule, now));
-    of_machines.chain(overlaps).chain(missing_listener(state, schedule)).collect()
+    let of_followers = state.followers_of(name).flat_map(|(own, follower)| {
+        staging_obstacles(state, follower, now).into_iter().map(move |text| format!("for the schedule {own}, {text}"))
+    });
+    of_machines.chain(overlaps).chain(of_followers).chain(missing_listener(state, schedule)).collect()
 }
 
 fn names_where(state: &State, schedule: &Schedule, holds: impl Fn(&Node) -> bool) -> Option<NameList> {
@@ -75,9 +79,17 @@ pub(crate) fn overlaps(state: &State, name: &UserName) -> Vec<Overlap> {
     let schedule = &state.schedules[name];
     let others = state.schedules.iter().filter(|(other, _)| *other != name);
     let overlaps = others.filter_map(|(other, its)| {
-        let nodes = names_where(state, schedule, |node| its.spec.selects(node))?;
-        let is_conflict = its.spec.patch.rules != schedule.spec.patch.rules;
-        let rules = if is_conflict { its.spec.patch.rules.in_words() } else { "the same".to_owned() };
+        let nodes = names_where(state, schedule, |node| its.spec.selects(state, node))?;
+        let is_conflict =
+            (&its.spec.patch.rules, &its.spec.follows) != (&schedule.spec.patch.rules, &schedule.spec.follows);
+        let mut rules = if is_conflict { its.spec.patch.rules.in_words() } else { "the same".to_owned() };
+        match &its.spec.follows {
+            Some(follow) if is_conflict => {
+                rules += &format!(", once {} has run them for {}", follow.staging, follow.min_age)
+            }
+            None if schedule.spec.follows.is_some() => rules += ", without waiting for staging",
+            _ => {}
+        }
         let text = format!("{nodes}: the schedule {other} patches there too, and installs {rules}");
         Some(Overlap { other: other.clone(), text, is_conflict })
     });

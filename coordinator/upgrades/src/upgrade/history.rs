@@ -117,6 +117,8 @@ pub struct Proven {
     pub pins: Pins,
     /// The later versions that it has not run for long enough, and their age.
     pub younger: Option<(Pins, Millis)>,
+    /// They are too young, but a night has waited long enough for some that are not.
+    pub is_waived: bool,
 }
 
 /// The service's own package, whose version its releases have in their idents.
@@ -296,18 +298,7 @@ impl History {
         if let Some(trouble) = &source.trouble {
             return Err(unproven(format!("it is not healthy now: {trouble}")));
         }
-        let is_reached = |record: &&Record| record.group == *group && record.is_update && record.has_reached_group();
-        let reached =
-            self.records.iter().filter(is_reached).map(|record| (record.target.clone(), self.time_run(record)));
-        // From the newest to the oldest. A change of settings does not end a run.
-        let mut runs: Vec<(ReleaseIdent, Option<&Pins>, Millis)> = Vec::new();
-        for (release, age) in reached.chain(source.adopted.clone()) {
-            let (pins, age) = (self.pins.get(&release), source.since_outage.map_or(age, |since| since.min(age)));
-            match runs.last_mut() {
-                Some((_, later, since)) if pins.is_some() && *later == pins => *since = age,
-                _ => runs.push((release, pins, age)),
-            }
-        }
+        let runs = self.runs_in(source);
         let latest = runs.first().and_then(|(_, pins, age)| Some(((*pins)?, *age)));
         let mut ended_ago = self.since_unfinished_update(group, latest.map(|(pins, _)| pins));
         for (release, pins, age) in &runs {
@@ -317,12 +308,59 @@ impl History {
             if !younger.is_some_and(|(latest, _)| is_below(latest, pins, manager)) {
                 self.check_attempts(source, pins).map_err(unproven)?;
                 let younger = younger.map(|(latest, age)| (latest.clone(), age));
-                return Ok(Proven { group: group.clone(), release: release.clone(), pins: pins.clone(), younger });
+                return Ok(Proven {
+                    group: group.clone(),
+                    release: release.clone(),
+                    pins: pins.clone(),
+                    younger,
+                    is_waived: false,
+                });
             }
         }
         let since_outage = source.since_outage.filter(|since| *since < min_age);
         let since_outage = since_outage.map(|since| Millis::from_secs(since.0 / 1000));
         Err(Refusal::NothingProven { other_group: group.clone(), min_age, since_outage })
+    }
+
+    /// The same for a night. It waives the age once the source has been ahead of `present` for `patience`, since its last outage.
+    ///
+    /// # Errors
+    /// As above.
+    pub fn proven_at_night(
+        &self,
+        source: &Source,
+        min_age: Millis,
+        (present, patience): (&Pins, Millis),
+        manager: Manager,
+    ) -> Result<Proven, Refusal> {
+        let aged = self.proven_in(source, min_age, manager);
+        let mut ahead = self
+            .runs_in(source)
+            .into_iter()
+            .take_while(|(_, pins, _)| pins.is_some_and(|pins| is_below(present, pins, manager)));
+        if !ahead.any(|(.., age)| age >= patience) {
+            return aged;
+        }
+        let latest = self.proven_in(source, Millis(0), manager)?;
+        Ok(aged.ok().filter(|aged| aged.pins == latest.pins).unwrap_or(Proven { is_waived: true, ..latest }))
+    }
+
+    /// The versions that the source has run, each with the time since it began to, from the newest to the oldest.
+    fn runs_in(&self, source: &Source) -> Vec<(ReleaseIdent, Option<&Pins>, Millis)> {
+        let group = &source.group;
+        let is_reached = |record: &&Record| record.group == *group && record.is_update && record.has_reached_group();
+        let reached =
+            self.records.iter().filter(is_reached).map(|record| (record.target.clone(), self.time_run(record)));
+        // A change of settings does not end a run.
+        let mut runs: Vec<(ReleaseIdent, Option<&Pins>, Millis)> = Vec::new();
+        for (release, age) in reached.chain(source.adopted.clone()) {
+            let (pins, age) = (self.pins.get(&release), source.since_outage.map_or(age, |since| since.min(age)));
+            match runs.last_mut() {
+                Some((_, later, since)) if pins.is_some() && *later == pins => *since = age,
+                _ => runs.push((release, pins, age)),
+            }
+        }
+        runs
     }
 
     /// The time since an update that has not finished began to replace the latest versions. Zero if none has reached a member.

@@ -15,6 +15,8 @@ pub struct Intent {
     pub allows_one_way: bool,
     /// A schedule asks, so members in trouble have no say in the versions.
     pub is_scheduled: bool,
+    /// A schedule waives the age once the followed group has been ahead for this long.
+    pub waives_age_after: Option<Millis>,
     /// It takes no new version, and only brings the group's own to the members that lack them.
     pub only_catches_up: bool,
     /// Further groups in which the versions must not have failed.

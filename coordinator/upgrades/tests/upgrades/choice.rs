@@ -186,8 +186,13 @@ fn kept_versions_ignore_the_newer_offers() {
 #[test]
 fn another_groups_versions_are_taken_but_downgrade_nothing() {
     let from = |theirs: &str| {
-        let proven =
-            Proven { group: "web.staging".to_owned(), release: release("0", 0), pins: pins(theirs), younger: None };
+        let proven = Proven {
+            group: "web.staging".to_owned(),
+            release: release("0", 0),
+            pins: pins(theirs),
+            younger: None,
+            is_waived: false,
+        };
         Case { wish: Wish::Proven(Box::new(proven)), ..Case::new("web=2 mod=1", &["web 2 4 3 / 1, mod 1 2"]) }.outcome()
     };
     assert_eq!(from("web=3"), "web 3");

@@ -46,7 +46,7 @@ proptest! {
     fn no_member_goes_down_or_gets_what_it_is_not_offered(mut case in any_case(), from in prop::option::of(8..14_u32)) {
         if let Some(version) = from {
             let pins = pins(&format!("web={version}"));
-            case.wish = Wish::Proven(Box::new(Proven { group: "web.staging".to_owned(), release: release("0", 0), pins, younger: None }));
+            case.wish = Wish::Proven(Box::new(Proven { group: "web.staging".to_owned(), release: release("0", 0), pins, younger: None, is_waived: false }));
         }
         let Ok(choice) = case.choose() else { return Ok(()) };
         for (platform, package) in machines(&case) {

@@ -40,6 +40,7 @@ mod selection;
 mod snaps;
 mod soak;
 mod trial;
+mod unused_versions;
 mod updater_block;
 mod updaters;
 mod warnings;
@@ -61,6 +62,7 @@ pub(crate) use soak::{SOAK, STABLE_AFTER};
 pub use trial::{
     Fallback, KernelTrials, NoFallback, Trial, TrialStage, TrialTerms, present_routes, source_address_for,
 };
+pub use unused_versions::UnusedVersions;
 pub use updater_block::UpdaterBlock;
 pub use updaters::Updater;
 pub use warnings::{Matter, Warning};

@@ -11,6 +11,7 @@ use super::outcome::{RebootCause, Urgency};
 use super::owed::Owed;
 use super::restarts::{CANCELLED_REBOOT_FILE, Needs, reboot_cause};
 use super::scan_basis::ScanBasis;
+use super::unused_versions::{OldCode, UnusedVersions, replaced_program_of};
 use super::updater_block::UpdaterBlock;
 use super::updaters::{self, Updater};
 use super::wish::RestartRules;
@@ -21,7 +22,7 @@ use crate::patterns::PackagePatterns;
 use crate::plan::Pin;
 use crate::processes::{Processes, ReplacedFiles, Users, without_usr};
 use crate::transaction::Folders;
-use crate::updates::{Asker, Newer, Standing};
+use crate::updates::{Asker, Newer, Standing, Updates};
 
 /// What is pending on a machine.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +36,10 @@ pub struct Pending {
     pub versions: BTreeMap<String, String>,
     /// When each of the `updates` was first offered, by its [`Pin`] as text. [`Self::note_offers`] fills it.
     pub offered_since: BTreeMap<String, i64>,
+    /// Those of the `versions` that are not in use.
+    pub unused_versions: UnusedVersions,
+    /// All newer versions that a patch could take, by package and the newest first.
+    pub newer_versions: BTreeMap<String, Vec<String>>,
     /// The units that need a restart, and may get one.
     pub stale_units: Vec<String>,
     /// The units that need one, but must not get one.
@@ -119,12 +124,14 @@ pub fn pending(folders: &Folders, spared: &[String]) -> Result<Pending> {
     // ORDER: before all else, so that a change during the scan makes it outdated.
     let basis = ScanBasis::of(manager.as_ref(), folders)?;
     let installed = manager.installed()?;
-    let mut updates = newer_packages(manager.as_ref(), &installed)?;
+    let offers = manager.updates(&installed, Asker::Look)?;
+    let mut updates = newer_packages(manager.as_ref(), &installed, &offers)?;
     updates.extend(unfinished_packages(&installed, &updates));
     let processes = Processes::scan()?;
     let replaced = processes.replaced_files(Some(manager.as_ref()))?;
     let stale = processes.users_among(&replaced);
-    updates.extend(replaced_packages(manager.as_ref(), &installed, &stale, &replaced)?);
+    let old_code = old_code(manager.as_ref(), &stale, &replaced)?;
+    updates.extend(replaced_packages(&installed, &old_code));
     let kernels = Kernels::load(&folders.records)?;
     let reboot = kernels.newer().cloned().map(RebootCause::Kernel).or(reboot_cause(manager.as_ref(), &kernels, &[])?);
     if let Some(RebootCause::Kernel(release)) = &reboot {
@@ -141,6 +148,8 @@ pub fn pending(folders: &Folders, spared: &[String]) -> Result<Pending> {
         sources: installed.0.iter().map(|(name, package)| (name.clone(), package.source_name().to_owned())).collect(),
         versions: installed.0.iter().map(|(name, package)| (name.clone(), package.version.clone())).collect(),
         offered_since: BTreeMap::new(),
+        unused_versions: UnusedVersions::of(manager.as_ref(), &installed, &kernels, old_code, &needs.listed),
+        newer_versions: offers.iter().map(|(name, versions)| (name.clone(), offered_among(versions))).collect(),
         reboot: reboot.or_else(|| needs.reboot_cause()),
         processes: needs.restarted.iter().chain(&needs.listed).filter_map(process_of).collect(),
         stale_units: needs.restarted.into_iter().collect(),
@@ -153,8 +162,11 @@ pub fn pending(folders: &Folders, spared: &[String]) -> Result<Pending> {
     })
 }
 
-fn newer_packages(manager: &dyn Manager, installed: &Installed) -> Result<Vec<Update>> {
-    let offers = manager.updates(installed, Asker::Look)?;
+fn offered_among(versions: &[Newer]) -> Vec<String> {
+    versions.iter().filter(|newer| newer.standing == Standing::Offered).map(|newer| newer.version.clone()).collect()
+}
+
+fn newer_packages(manager: &dyn Manager, installed: &Installed, offers: &Updates) -> Result<Vec<Update>> {
     let upgradable = if offers.is_empty() { None } else { manager.upgradable()? };
     let of_package = |(name, versions): (&String, &Vec<Newer>)| -> Vec<Update> {
         let Some(package) = installed.0.get(name) else { return Vec::new() };
@@ -215,14 +227,9 @@ fn unbooted_kernel(manager: &dyn Manager, installed: &Installed, release: &str) 
 }
 
 /// The packages whose replaced files the units still use. The package manager is asked once for each.
-pub(super) fn replaced_packages(
-    manager: &dyn Manager,
-    installed: &Installed,
-    stale: &Users,
-    replaced: &ReplacedFiles,
-) -> Result<Vec<Update>> {
+pub(super) fn old_code(manager: &dyn Manager, stale: &Users, replaced: &ReplacedFiles) -> Result<OldCode> {
     let mut owners: BTreeMap<String, String> = BTreeMap::new();
-    let mut users: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    let mut found = OldCode::default();
     for (unit, pids) in &stale.by_unit {
         for file in pids.iter().filter_map(|pid| replaced.get(pid)).flatten() {
             let key = without_usr(file);
@@ -233,9 +240,15 @@ pub(super) fn replaced_packages(
                 }
                 owners.insert(key.to_owned(), owner.unwrap_or_else(|| file.clone()));
             }
-            users.entry(owners[key].clone()).or_default().insert(unit.clone());
+            found.units.entry(owners[key].clone()).or_default().insert(unit.clone());
         }
+        let programs = pids.iter().filter_map(|pid| replaced_program_of(*pid));
+        found.programs.extend(programs.filter_map(|program| owners.get(without_usr(&program)).cloned()));
     }
+    Ok(found)
+}
+
+pub(super) fn replaced_packages(installed: &Installed, old_code: &OldCode) -> Vec<Update> {
     let update = |(name, units): (String, BTreeSet<String>)| Update {
         installed: installed.version_of(&name).cloned().unwrap_or_default(),
         name,
@@ -243,7 +256,7 @@ pub(super) fn replaced_packages(
         urgency: Urgency::Unclassified,
         status: UpdateStatus::OldRunning(units),
     };
-    Ok(users.into_iter().map(update).collect())
+    old_code.units.clone().into_iter().map(update).collect()
 }
 
 /// A new version may give a library's file another number, and keeps its link: `libssl.so.3` for `libssl.so.3.0.7`.

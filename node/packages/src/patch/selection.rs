@@ -183,7 +183,7 @@ impl Selector<'_> {
             versions.any(|it| it.standing == Standing::Offered && (self.is_lower)(&pin.version, &it.version))
         };
         let withdrawn = listed(self.missing().filter(is_replaced));
-        if !withdrawn.is_empty() {
+        if !withdrawn.is_empty() && !self.wish.lists_all {
             return Err(Error::Failed(format!(
                 "no source of this machine offers {withdrawn} any more: start a new patch, or exclude it"
             )));
@@ -266,7 +266,7 @@ impl Selector<'_> {
     fn check_offered(&self, dependencies: &[Pin]) -> Result<()> {
         let is_new = |pin: &&Pin| self.installed.version_of(&pin.name).is_none();
         let new: Vec<Pin> = dependencies.iter().filter(is_new).cloned().collect();
-        match (!new.is_empty()).then(|| (self.solve)(&new)) {
+        match (!new.is_empty() && !self.wish.lists_all).then(|| (self.solve)(&new)) {
             Some(Err(Error::Failed(cause))) => {
                 Err(Error::Failed(format!("the list has {}, which this machine can't get: {cause}", listed(&new))))
             }
@@ -301,7 +301,9 @@ impl Selector<'_> {
             return Some(ban);
         }
         if self.installed.version_of(&pin.name).is_none() {
-            return listed.filter(|version| **version != pin.version).map(|_| Omission::NotListed);
+            return listed
+                .map_or(self.wish.lists_all, |version| *version != pin.version)
+                .then_some(Omission::NotListed);
         }
         match self.newer(&pin.name, &pin.version).map(|newer| newer.standing) {
             None => Some(Omission::Blocked(format!("it needs {pin}, which is no upgrade"))),

@@ -38,6 +38,8 @@ pub struct PatchWish {
     pub skips_dead_sources: bool,
     /// A package that `versions` lacks takes its newest version.
     pub takes_unlisted: bool,
+    /// `versions` also binds new packages, and a version that the sources have dropped is left out.
+    pub lists_all: bool,
     /// The versions that are never installed.
     pub suspects: Vec<Pin>,
     /// Take a patch back, and install no update.

@@ -220,6 +220,14 @@ fn in_journal(history: History) -> Vec<KeptInstallation> {
 }
 
 impl Folders {
+    /// The packages of this patch that the unit has shipped or loaded.
+    #[must_use]
+    pub fn packages_used_by(&self, rollout: &str, unit: &str) -> BTreeSet<String> {
+        let breakage = super::Breakage { units: [unit.to_owned()].into(), ..super::Breakage::default() };
+        let kept = KeptInstallations::load_or_empty(&self.records);
+        kept.of(rollout).map(|patch| patch.usage.packages_behind(&breakage)).unwrap_or_default()
+    }
+
     /// The packages from the sources whose scripts have failed the last installation of this patch.
     #[must_use]
     pub fn blamed_packages(&self, rollout: &str) -> Vec<String> {

@@ -148,6 +148,10 @@ pub struct KeepGoing {
     pub takes_unlisted: bool,
     /// It puts off what a risk of the machine forbids, unless the risk is among these names. Present for a schedule.
     pub accepted_risks: Option<Vec<String>>,
+    /// The versions also bind new packages, and one that the sources have dropped is left out.
+    pub lists_all: bool,
+    /// A plan that the cluster asks for refreshes no package list.
+    pub keeps_lists: bool,
 }
 
 /// When a patch reboots a machine.

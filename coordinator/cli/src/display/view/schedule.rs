@@ -28,6 +28,9 @@ pub struct ScheduleView {
     pub parallel: u32,
     pub overdue_after_ms: u64,
     pub exclusive: bool,
+    /// The schedule whose machines go first.
+    pub follow: Option<String>,
+    pub min_age_ms: Option<u64>,
     pub has_ping: bool,
     pub set_by: String,
     pub modified_revision: u64,
@@ -63,6 +66,8 @@ pub struct OccurrenceView {
     /// The machines that lack security updates.
     pub lacking_count: u32,
     pub put_off_count: u32,
+    /// The machines on which updates wait as planned.
+    pub waiting_count: u32,
     /// The machines of which that is unknown.
     pub unknown_count: u32,
     pub remainders: Vec<RemainderView>,
@@ -93,6 +98,8 @@ pub struct RemainderView {
     pub needs_person: bool,
     pub is_new: bool,
     pub since_at: Option<String>,
+    /// The end of a planned wait.
+    pub until: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -106,6 +113,7 @@ impl From<v1::Remainder> for RemainderView {
         let update = |v1::LackedUpdate { name, version }| LackedUpdateView { name, version };
         Self {
             since_at: time(remainder.since.as_ref()),
+            until: time(remainder.until.as_ref()),
             nodes: remainder.nodes,
             more_nodes: remainder.more_nodes,
             kind: remainder.kind,
@@ -182,6 +190,8 @@ impl From<v1::Schedule> for ScheduleView {
             parallel: spec.parallel,
             overdue_after_ms: spec.overdue_after_ms,
             exclusive: spec.exclusive,
+            follow: empty_as_none(spec.follow),
+            min_age_ms: spec.min_age_ms,
             has_ping: schedule.has_ping,
             set_by: schedule.set_by,
             modified_revision: schedule.modified_revision,
@@ -226,6 +236,7 @@ impl From<v1::Occurrence> for OccurrenceView {
             needs_person: occurrence.needs_person,
             lacking_count: occurrence.lacking_count,
             put_off_count: occurrence.put_off_count,
+            waiting_count: occurrence.waiting_count,
             unknown_count: occurrence.unknown_count,
             remainders: occurrence.remainders.into_iter().map(RemainderView::from).collect(),
             rebooted: occurrence.rebooted,

@@ -61,6 +61,7 @@ impl Transition<'_> {
             }
             Report::Pending(pending) => self.note_pending(report.node, pending),
             Report::Losses(losses) => {
+                self.suspect_versions_of_losses(report.node, losses);
                 self.node_mut(report.node)?.losses = (!losses.is_empty()).then(|| losses.clone().into());
                 Ok(())
             }

@@ -105,6 +105,7 @@ impl Transition<'_> {
     fn set_upgrade_terms(&mut self, name: &UserName, id: RolloutId) {
         let spec = self.state.schedules[name].spec.clone();
         let setter_key = self.state.schedules[name].proof.key().filter(|_| self.state.has(Feature::PresentRights));
+        let is_staged = spec.stages(&self.state.groups[&self.state.rollouts[&id].group]);
         let running = self.running_mut(name);
         let terms = UpgradeTerms {
             spec,
@@ -120,6 +121,7 @@ impl Transition<'_> {
             shared_version: None,
             setter_key,
             went_back_for: None,
+            staged: running.staged.clone().filter(|_| is_staged),
         };
         let policy = self.policy_of(id);
         self.state.alarms.put(AlarmKey::UpgradeTime(id), (!is_planted(Planted::UntilIgnored)).then_some(terms.until));

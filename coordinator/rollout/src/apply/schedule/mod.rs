@@ -3,6 +3,7 @@
 mod groups;
 mod occurrences;
 mod scans;
+mod staging;
 mod upgrade_suspects;
 mod upgrade_terms;
 
@@ -10,6 +11,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rollcall_ident::{Feature, NodeId, Revision, UserName, WallTime};
+
+pub(super) use staging::StagingSources;
 
 use super::Transition;
 use crate::model::access::{KeyHolder, Proof};
@@ -52,9 +55,16 @@ impl Transition<'_> {
             ScheduleVerb::NoteScans { occurrence, scans, is_last } => {
                 self.note_scans(name, *occurrence, scans, *is_last)?
             }
+            ScheduleVerb::NoteVersions { present, gone } => self.note_versions(name, present, gone),
+            ScheduleVerb::NoteOffers { occurrence, chosen_at, offers, fixes } => {
+                self.note_offers(name, (*occurrence, *chosen_at), offers, fixes)?
+            }
+            ScheduleVerb::NoteDependents { occurrence, group } => self.note_dependents(name, *occurrence, group)?,
             ScheduleVerb::Remove => {
+                self.expect_no_follower(name)?;
                 self.detach_upgrades(name);
                 self.state.schedules.remove(name);
+                self.index_stagings();
                 self.state.alarms.clear(&AlarmKey::Schedule(name.clone()));
                 self.emit_schedule(name, ScheduleChange::ScheduleRemoved);
             }
@@ -116,13 +126,18 @@ impl Transition<'_> {
             left_twice: Map::default(),
             in_need: Map::default(),
             has_earlier_last_run: false,
+            as_staging: None,
+            offers: Map::default(),
+            offers_noted_at: None,
         };
         match self.state.schedules.get(name) {
             Some(earlier) => inherit(&mut schedule, earlier.clone()),
             None if self.state.schedules.len() >= MAX_SCHEDULES => return Err(ScheduleRejection::TooManySchedules),
             None => {}
         }
+        self.check_following(name, &schedule)?;
         self.state.schedules.insert(name.clone(), schedule);
+        self.index_stagings();
         self.select_groups(name);
         self.state.alarms.clear(&AlarmKey::Schedule(name.clone()));
         self.emit_schedule(name, ScheduleChange::ScheduleSet(spec.clone()));
@@ -160,6 +175,9 @@ impl Transition<'_> {
         planned_nodes: &BTreeSet<NodeId>,
     ) -> Result<StartTask, ScheduleRejection> {
         self.expect_unplanned(name, occurrence)?;
+        if self.state.schedules[name].lacks_offers() {
+            return Err(ScheduleRejection::OccurrenceChanged);
+        }
         let patch = self.state.schedules[name].patch_with(self.state, versions);
         Ok(StartTask { unplanned_nodes: &patch.nodes - planned_nodes, ..patch })
     }
@@ -188,6 +206,8 @@ impl Transition<'_> {
             schedule.is_restored = true;
             // The key of its URL is not in a snapshot.
             schedule.ping = None;
+            // Nobody knows what staging has been through since the snapshot.
+            schedule.as_staging.iter_mut().for_each(|record| record.versions = Map::default());
         }
     }
 
@@ -224,9 +244,15 @@ fn inherit(schedule: &mut Schedule, earlier: Schedule) {
         idle_machines: None,
         scans_until: None,
         scans: Map::default(),
+        staged: None,
         ..running
     });
     schedule.has_had_machines = earlier.has_had_machines && earlier.spec.selector == schedule.spec.selector;
+    schedule.as_staging = earlier.as_staging;
+    if schedule.spec.follows.is_some() {
+        schedule.offers = earlier.offers;
+        schedule.offers_noted_at = earlier.offers_noted_at;
+    }
     schedule.remainders = earlier.remainders;
     schedule.knows_guards = earlier.knows_guards;
     schedule.ping = earlier.ping;

@@ -31,6 +31,7 @@ impl Transition<'_> {
         }
         let now = self.now.wall_time;
         for (name, _) in self.state.schedules.clone().iter().filter(|(_, schedule)| schedule.is_ahead_of(now)) {
+            self.move_staging_times_back(name, now);
             let schedule = self.schedule_mut(name);
             schedule.calendar_read_at = now;
             schedule
@@ -152,6 +153,7 @@ impl Transition<'_> {
         result.occurrence.idle_machines = result.occurrence.idle_machines.map(|_| Map::default());
         result.occurrence.scans_until = None;
         result.occurrence.scans = Map::default();
+        result.occurrence.staged = None;
         let mut result = with_groups(result);
         result.needs_person = if state_tells_problems(self.state) {
             self.take_needs_of(name, &result)

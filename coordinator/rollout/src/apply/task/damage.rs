@@ -161,10 +161,11 @@ fn machines_with_a_fix(state: &State, task: &Task) -> Vec<(NodeId, RolloutId)> {
     let is_paused_patch = |other: &&Task| {
         other.kind == JobKind::Patch && other.status == RolloutStatus::Paused && other.target.rollback().is_none()
     };
+    let sets = job.sets_with_fixes();
     let has_fix = |broken: &Task, node: &Node| {
         let barred = state.barred_versions_on(node);
         versions_under_suspicion(broken, node).iter().any(|old| {
-            let new = job.sets.get(&old.platform).and_then(|versions| versions.get(&old.name));
+            let new = sets.get(&old.platform).and_then(|versions| versions.get(&old.name));
             let is_barred = |new: &String| barred.get(&old.name).is_some_and(|versions| versions.contains(new));
             new.is_some_and(|new| is_surely_newer(new, &old.version) && !is_barred(new))
         })

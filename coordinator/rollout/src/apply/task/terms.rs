@@ -99,7 +99,13 @@ impl Transition<'_> {
     pub(super) fn leave_if_not_covered(&mut self, id: RolloutId, node: NodeId) -> bool {
         let machine = self.step(id, node).machine();
         let mut left_out = machine.plan.iter().flat_map(|plan| &plan.left_out);
-        let is_left = machine.was_unplanned && left_out.any(|update| update.reason == LeftOutReason::NotInSet);
+        // A follower's result tells of the updates that wait for staging.
+        let follower =
+            self.state.tasks[&id].target.staged().and_then(|staged| self.state.schedules.get(&staged.follower));
+        let is_decided =
+            |name: &str| follower.is_some_and(|own| own.offer_on(&self.state.nodes[&node], name, None).is_some());
+        let is_left = machine.was_unplanned
+            && left_out.any(|update| update.reason == LeftOutReason::NotInSet && !is_decided(&update.name));
         if is_left {
             let wait = PatchWait::Setback { node: self.state.name_of(node), why: Cause::UpdatesNotListed.into() };
             self.leave_for_later(id, node, WaitingOn::Patch(wait));

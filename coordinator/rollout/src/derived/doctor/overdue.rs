@@ -69,7 +69,7 @@ fn is_old(context: &Context<'_>, schedule: &Schedule, since: WallTime) -> bool {
 /// Each machine with its worst remainder of that sort.
 fn overdue<'a>(context: &Context<'a>, schedule: &'a Schedule, wanted: &WithheldBy) -> Overdue<'a> {
     let machines = schedule.remainders.keys().filter_map(|id| context.state.nodes.get(id));
-    let with_remainder = machines.filter(|node| schedule.spec.selects(node)).filter_map(|node| {
+    let with_remainder = machines.filter(|node| schedule.spec.selects(context.state, node)).filter_map(|node| {
         let worst = schedule.remainders_of(node.id).iter().find(|remainder| {
             remainder.kind.can_be_overdue()
                 && is_old(context, schedule, remainder.since)
@@ -101,6 +101,8 @@ fn clauses_of(schedule: &Schedule, overdue: &Overdue<'_>) -> Vec<String> {
         let (first, remainder) = of_kind().next()?;
         Some(if kind == RemainderKind::SecurityUpdates {
             format!("security updates have been pending on {nodes} for {limit} or more; {}: {remainder}", first.name)
+        } else if kind == RemainderKind::AwaitedUpdates {
+            format!("updates have waited on {nodes} for {limit} or more; {}: {remainder}", first.name)
         } else if kind == RemainderKind::PutOff {
             format!(
                 "a reboot, a restart or an update has been due on {nodes} for {limit} or more; {}: {remainder}",
@@ -113,7 +115,7 @@ fn clauses_of(schedule: &Schedule, overdue: &Overdue<'_>) -> Vec<String> {
             )
         })
     };
-    [RemainderKind::SecurityUpdates, RemainderKind::Unknown, RemainderKind::PutOff]
+    [RemainderKind::SecurityUpdates, RemainderKind::Unknown, RemainderKind::PutOff, RemainderKind::AwaitedUpdates]
         .into_iter()
         .filter_map(clause)
         .collect()

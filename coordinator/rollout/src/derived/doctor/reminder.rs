@@ -44,7 +44,7 @@ fn needs_patches_by_hand(state: &State, node: &Node) -> bool {
         && node.out.is_none()
         && node.hold.is_none()
         && state.inability_of(node).is_none()
-        && !state.schedules.values().any(|schedule| schedule.spec.selects(node))
+        && !state.schedules.values().any(|schedule| schedule.spec.matches(node))
 }
 
 /// A machine reports only counts. After a recent patch with `--exclude`, they may all be of excluded packages.

@@ -16,6 +16,7 @@ use super::remains::suspects_advice;
 use super::revert::ignored_order_advice;
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::derived::schedule::is_database_group;
+use crate::derived::staging::end_of_trouble;
 use crate::model::answer::{WaitingOn, failure_of};
 use crate::model::state::{Group, Node, PauseCause, Phase, Rollout, RolloutStatus, State, Step, StepFailure};
 use crate::model::task::PatchWait;
@@ -215,6 +216,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
         }
         WaitingOn::Rechecks { .. } | WaitingOn::UnitChecks { .. } => recheck_wait(),
         WaitingOn::Patch(PatchWait::SamePackageDown { node, .. }) => same_package_advice(node),
+        WaitingOn::Patch(PatchWait::StagingUnwell { trouble, .. }) => end_of_trouble(trouble),
         WaitingOn::MovedHop { node, group, .. } => stop(rollout)
             .remark(format!(", and then choose the version of {group} with `rollcall upgrade {group}`"))
             .or(skip(node)),

@@ -15,6 +15,7 @@ use super::remains::{shown_status, suspects_advice};
 use super::revert::ignored_order_advice;
 use super::{Chain, MAX_STEPS, with_detail};
 use crate::derived::advice::{Action, Advice, AdviceList};
+use crate::derived::staging::end_of_trouble;
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::Stage;
 use crate::model::state::{Node, PauseCause, Phase, RolloutStatus, State, Step, StepFailure, last_line_of};
@@ -119,6 +120,7 @@ fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
             suspects_advice(*other).or(Advice::run(Action::Stop { rollout }))
         }
         WaitingOn::Patch(PatchWait::SamePackageDown { node, .. }) => same_package_advice(node),
+        WaitingOn::Patch(PatchWait::StagingUnwell { trouble, .. }) => end_of_trouble(trouble),
         WaitingOn::Rechecks { .. } => recheck_wait(),
         WaitingOn::UnitChecks { .. } => wait("wait for the check; a machine that does not answer pauses the patch"),
         WaitingOn::CannotDrain { node, .. } | WaitingOn::HooksMissing { node, .. } => {

@@ -6,7 +6,7 @@ use rollcall_ident::{Accepted, Fence, Millis, Revision, RolloutId};
 
 use crate::model::disruption::{Scope, Stage};
 use crate::model::state::{Node, Phase, State};
-use crate::model::task::{Job, MachineRepair};
+use crate::model::task::{Job, MachineRepair, PatchJob};
 use crate::rules::gates::task_step::TaskStep;
 use crate::rules::work::suspects::{BarredVersions, asked_versions, barred_versions};
 use crate::rules::work::turn_rules::TurnRule;
@@ -63,6 +63,8 @@ pub struct KeepGoingOrder {
     pub takes_unlisted: bool,
     /// The agent puts off what would not come back.
     pub puts_off_risks: bool,
+    /// The versions also bind new packages, and one that the sources have dropped is left out.
+    pub lists_all: bool,
 }
 
 /// A machine's turn in a task, or the grant of a `run --now`.
@@ -89,7 +91,7 @@ pub(super) fn task_orders(state: &State, node: &Node) -> Box<[TaskOrder]> {
     };
     let order = |it: TaskStep<'_>| TaskOrder {
         rollout: it.task.id,
-        job: it.task.target.clone(),
+        job: job_of(&it),
         platform: node.task_support.as_ref().map(|support| support.platform.clone()),
         retries: it.step.machine().retries,
         wants_plan: it.wants_plan() && node.out.is_none(),
@@ -98,8 +100,10 @@ pub(super) fn task_orders(state: &State, node: &Node) -> Box<[TaskOrder]> {
         keep_going: it.task.machines.terms.keeps_going.then(|| KeepGoingOrder {
             barred: barred_versions(state, it.task, node),
             puts_off_risks: it.task.machines.terms.puts_off_risks,
-            // An approver has seen only the listed versions.
+            lists_all: it.task.target.staged().is_some(),
+            // An approver has seen only the listed versions, and staging has run only those.
             takes_unlisted: it.step.machine().was_unplanned
+                && it.task.target.staged().is_none()
                 && !state.groups_of(node).any(|(group, _)| group.policy.approval_required),
         }),
         guards: it.task.guards.clone().map(|accepted| GuardsOrder {
@@ -123,4 +127,14 @@ pub(super) fn task_orders(state: &State, node: &Node) -> Box<[TaskOrder]> {
         }),
     };
     steps.filter(is_open).map(order).collect()
+}
+
+/// The task's job. The repair of a follower's broken machine has its fixes too.
+fn job_of(TaskStep { task, step, .. }: &TaskStep<'_>) -> Arc<Job> {
+    match &*task.target {
+        Job::Patch(patch) if patch.staged.is_some() && step.machine().repair.is_some() => {
+            Arc::new(Job::Patch(PatchJob { sets: patch.sets_with_fixes(), ..patch.clone() }))
+        }
+        _ => task.target.clone(),
+    }
 }

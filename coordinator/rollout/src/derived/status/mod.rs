@@ -7,5 +7,5 @@ mod redundancy;
 
 pub use disruption::{SequenceOrder, ServiceOrder};
 pub use lock::{LockOrder, lock_waits_for};
-pub use proof::{outage_in, trouble_in, trouble_of_member};
+pub use proof::{outage_in, trouble_in};
 pub use redundancy::{Redundancy, redundancy_without};

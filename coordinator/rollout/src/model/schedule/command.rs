@@ -5,15 +5,16 @@ use std::fmt;
 use std::sync::Arc;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{GroupName, NodeId, Revision, UserName, WallTime};
+use rollcall_ident::{GroupName, NodeId, NodeName, Revision, UserName, WallTime};
 
 use super::{
-    GroupPart, GroupVerdict, MAX_SCHEDULES, MachineScan, OccurrenceResult, PlannedUpgrade, ScheduleSpec, SealedUrl,
+    GroupPart, GroupVerdict, MAX_SCHEDULES, MachineScan, OccurrenceResult, Offer, OfferKey, PlannedUpgrade,
+    ScheduleSpec, SealedUrl,
 };
 use crate::model::answer::Reason;
 use crate::model::log::Command;
 use crate::model::policy::in_words;
-use crate::model::task::VersionSets;
+use crate::model::task::{PatchedVersion, VersionSets};
 
 /// A command for one schedule.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -51,9 +52,24 @@ pub enum ScheduleVerb {
     SetWithPing(Arc<ScheduleSpec>, Option<SealedUrl>),
     /// The leader has made the request for the occurrence that has ended at this time, or has given up.
     NotePing { due_since: WallTime, problem: Option<String> },
+    /// What has changed on the machines of a staging: each version with whether it is in use, and those that are gone. Since
+    /// feature level 11, as are the verbs below.
+    NoteVersions { present: Vec<(PatchedVersion, bool)>, gone: Vec<PatchedVersion> },
+    /// What a follower's night may install, by the state at `chosen_at`.
+    NoteOffers { occurrence: Revision, chosen_at: Revision, offers: Vec<(OfferKey, Offer)>, fixes: VersionSets },
+    /// The group's upgrade needs a package that still waits for staging.
+    NoteDependents { occurrence: Revision, group: GroupName },
 }
 
 impl ScheduleVerb {
+    /// Whether it sets or serves a schedule that follows another.
+    pub(crate) fn is_of_staging(&self) -> bool {
+        match self {
+            Self::Set(spec) | Self::SetWithPing(spec, _) => spec.follows.is_some(),
+            other => matches!(other, Self::NoteVersions { .. } | Self::NoteOffers { .. } | Self::NoteDependents { .. }),
+        }
+    }
+
     /// The command that does this to the schedule.
     #[must_use]
     pub fn on(self, name: &UserName) -> Command {
@@ -88,7 +104,12 @@ impl fmt::Display for ScheduleEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "schedule {} ", self.name)?;
         match &self.change {
-            ScheduleChange::ScheduleSet(spec) => write!(f, "set: {}; {}", spec.window, spec.patch.rules.description()),
+            ScheduleChange::ScheduleSet(spec) => {
+                write!(f, "set: {}; {}", spec.window, spec.patch.rules.description())?;
+                spec.follows
+                    .iter()
+                    .try_for_each(|follow| write!(f, "; follows {} after {}", follow.staging, follow.min_age))
+            }
             ScheduleChange::ScheduleRemoved => f.write_str("removed"),
             ScheduleChange::OccurrenceBegan { until } => write!(f, "has begun, and has until {}", in_words(*until)),
             ScheduleChange::OccurrenceDelayed { problem } => write!(f, "can't start its patch yet: {problem}"),
@@ -122,4 +143,14 @@ pub enum ScheduleRejection {
     OccurrenceChanged,
     #[error("its upgrade brings more than newer versions, so you must run `rollcall upgrade {0}`")]
     UpgradeNeedsPerson(GroupName),
+    #[error("the schedule {0} would follow itself, directly or through others")]
+    FollowCycle(UserName),
+    #[error(
+        "the schedule {follower} would have no machine, because {staging} may patch all of them; give {staging} fewer"
+    )]
+    FollowerEmptied { follower: UserName, staging: UserName },
+    #[error("the schedule {follower} follows {staging}; first remove it, or set it with `--no-follow`")]
+    ScheduleFollowed { follower: UserName, staging: UserName },
+    #[error("the agent of {0} is older than version 0.8, and would ignore `--follow`; upgrade rollcall-node there")]
+    FollowerTooOld(NodeName),
 }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{GroupName, RolloutId};
+use rollcall_ident::{GroupName, RolloutId, UserName};
 
 use super::GroupOutcome;
 use crate::model::state::SkipCause;
@@ -75,12 +75,25 @@ pub enum LeftReason {
     /// A newer kernel is installed and does not run, as after a fallback. Remedy: Wait for the next kernel, or allow another
     /// trial with `rollcall quarantine remove`.
     MissingKernel(super::MissingKernel),
+    /// The schedule follows another, which has not run the update for long enough. Remedy: A wait with an end date needs none.
+    /// Otherwise repair, patch or reboot staging.
+    Staging(Box<super::StagingWait>),
+    /// The package belongs to a group with members in a following schedule, which upgrades it whole.
+    LeftToFollower { group: GroupName, follower: UserName },
 }
 
 impl LeftReason {
     /// Whether a group's upgrade can leave a machine for this reason.
     pub(super) fn may_be_of_upgrade(&self) -> bool {
         matches!(self, Self::NotUpgraded { .. } | Self::Failed | Self::Skipped(SkipCause::TakenBack))
+    }
+
+    /// Whether updates wait by design, until a known time.
+    pub(crate) fn is_planned(&self) -> bool {
+        match self {
+            Self::Staging(wait) => wait.until.is_some(),
+            other => matches!(other, Self::LeftToFollower { .. }),
+        }
     }
 
     /// What to say of a machine that is unfinished for this reason. A step may have failed after its installation.
@@ -136,6 +149,10 @@ impl fmt::Display for LeftReason {
             }
             Self::FailedUnits(units) => return write!(f, "units have failed after a patch: {}", units.join(", ")),
             Self::MissingKernel(kernel) => return kernel.fmt(f),
+            Self::Staging(wait) => return wait.fmt(f),
+            Self::LeftToFollower { group, follower } => {
+                return write!(f, "they belong to {group}, which the schedule {follower} upgrades");
+            }
             Self::Held => "a hold, a version lock or a priority on the machine forbids them",
             Self::Blocked(None) => "their dependencies can't be met",
             Self::Excluded => "the schedule excludes them",

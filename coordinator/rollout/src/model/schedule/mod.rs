@@ -13,6 +13,7 @@ mod missing_kernel;
 mod put_off;
 mod remainder;
 mod result;
+mod staging;
 mod upgrade;
 
 use std::sync::Arc;
@@ -28,6 +29,8 @@ pub use remainder::{
     LackedUpdate, MachineScan, Remainder, RemainderKind, Remainders, ScannedUpdate, SharedRemainder, UpdateObstacle,
 };
 pub use result::{LeftMachine, MachineMark, MachineOutcome, OccurrenceOutcome, OccurrenceResult};
+pub(crate) use staging::SHORTEST_OUTAGE;
+pub use staging::{Follow, Offer, OfferKey, StagingRecord, StagingTrouble, StagingWait, WaitCause};
 pub use upgrade::{GroupOutcome, GroupPart, GroupVerdict, PlannedUpgrade};
 pub(crate) use upgrade::{SharedVersion, UpgradeTerms};
 
@@ -39,7 +42,7 @@ use crate::model::map::Map;
 use crate::model::notify::SealingKeyId;
 use crate::model::policy::Window;
 use crate::model::state::{Node, State};
-use crate::model::task::PatchJob;
+use crate::model::task::{PatchJob, StagedVersions};
 
 /// BOUND: every entry looks at each schedule.
 pub(crate) const MAX_SCHEDULES: usize = 64;
@@ -65,6 +68,8 @@ pub struct ScheduleSpec {
     pub overdue_after: Millis,
     /// The agents block the other updaters.
     pub is_exclusive: bool,
+    /// It installs only what this schedule's machines have run. Since feature level 11.
+    pub follows: Option<Follow>,
 }
 
 /// A schedule and its recent past.
@@ -109,6 +114,12 @@ pub struct Schedule {
     pub(crate) in_need: Map<Subject, ()>,
     /// Its last occurrence has run before feature level 11.
     pub(crate) has_earlier_last_run: bool,
+    /// Present while another schedule follows it.
+    pub as_staging: Option<StagingRecord>,
+    /// What its last night has decided about each update, if it follows another.
+    pub offers: Map<OfferKey, Offer>,
+    /// When that was.
+    pub(crate) offers_noted_at: Option<WallTime>,
 }
 
 /// A URL that is encrypted like that of a receiver.
@@ -163,27 +174,37 @@ pub struct Occurrence {
     pub scans_until: Option<WallTime>,
     /// Those that have arrived. A result has none.
     pub(crate) scans: Map<NodeId, Arc<MachineScan>>,
+    /// Present once a follower has decided about its offers. A result lacks it. Since feature level 11.
+    pub staged: Option<Arc<StagedVersions>>,
 }
 
 record! { ScheduleSpec {
     required: [window, selector, patch, parallel, overdue_after],
-    optional: [1 is_exclusive],
+    optional: [1 is_exclusive, 2 follows],
 }}
 
 record! { Schedule {
     required: [spec, set_by, proof, modified_revision, created_at, counts_after, calendar_read_at],
     optional: [1 is_restored, 2 running, 3 results, 4 left_counts, 5 group_left_counts, 6 marks, 7 remainders, 8 has_had_machines, 9 ping,
-        10 knows_guards, 11 left_twice, 12 in_need, 13 has_earlier_last_run],
+        10 knows_guards, 11 left_twice, 12 in_need, 13 has_earlier_last_run, 14 as_staging, 15 offers, 16 offers_noted_at],
 }}
 
 record! { Occurrence {
     required: [opens_at, until, revision],
-    optional: [1 requested_by, 2 patch, 3 obstacle, 4 problem, 5 idle_machines, 6 groups, 7 is_cut_short, 8 scans_until, 9 scans],
+    optional: [1 requested_by, 2 patch, 3 obstacle, 4 problem, 5 idle_machines, 6 groups, 7 is_cut_short, 8 scans_until, 9 scans,
+        10 staged],
 }}
 
 impl ScheduleSpec {
-    pub(crate) fn selects(&self, node: &Node) -> bool {
+    /// Whether its selector has the node. A follower still leaves it out if it belongs to staging.
+    pub(crate) fn matches(&self, node: &Node) -> bool {
         self.selector.is_empty() || self.selector.matches(node)
+    }
+
+    /// How long a package may be behind before a night waives the age of its update.
+    #[must_use]
+    pub fn waives_age_after(&self) -> Millis {
+        Millis(self.overdue_after.0 / 2)
     }
 }
 
@@ -202,6 +223,7 @@ impl Occurrence {
             is_cut_short: false,
             scans_until: None,
             scans: Map::default(),
+            staged: None,
         }
     }
 

@@ -63,6 +63,8 @@ pub enum UpdateObstacle {
     Excluded,
     /// The distribution's phased update has not reached the machine.
     Phased,
+    /// It is no security update, and counts only while it waits for staging. It has the group that has adopted its package.
+    Staging(Option<GroupName>),
 }
 
 /// A version that a machine's sources offer.
@@ -93,6 +95,8 @@ pub enum RemainderKind {
     UnmarkedUpdates,
     /// It has its updates, and a person may want to know something, such as that a reboot is due.
     Remark,
+    /// Its updates wait for staging as planned. They become overdue if that lasts.
+    AwaitedUpdates,
 }
 
 /// What remains on one machine for one reason.
@@ -148,6 +152,8 @@ pub struct Remainders {
     pub(crate) kernel_only_count: u32,
     /// The machines for which a person must act.
     pub needing_person_count: u32,
+    /// The machines on which updates wait as planned.
+    pub waiting_count: u32,
 }
 
 record! { MachineScan {
@@ -167,7 +173,7 @@ record! { Remainders {
     required: [],
     optional: [
         1 listed, 2 more_count, 3 lacking_count, 4 unknown_count, 5 needing_person_count, 6 put_off_count,
-        7 fallback_count, 8 unbooted_count, 9 kernel_only_count,
+        7 fallback_count, 8 unbooted_count, 9 kernel_only_count, 10 waiting_count,
     ],
 }}
 
@@ -192,7 +198,7 @@ impl RemainderKind {
 
     /// Whether it becomes overdue if it lasts.
     pub(crate) fn can_be_overdue(self) -> bool {
-        self <= Self::PutOff
+        self <= Self::PutOff || self == Self::AwaitedUpdates
     }
 }
 
@@ -236,7 +242,13 @@ impl fmt::Display for Remainder {
                 "updates that may be security updates are pending ({}), because {reason}",
                 self.updates_in_words()
             ),
-            RemainderKind::PutOff | RemainderKind::Unfinished | RemainderKind::Remark => match reason {
+            RemainderKind::AwaitedUpdates | RemainderKind::PutOff if !self.updates.is_empty() => {
+                write!(f, "updates are pending ({}), because {reason}", self.updates_in_words())
+            }
+            RemainderKind::AwaitedUpdates
+            | RemainderKind::PutOff
+            | RemainderKind::Unfinished
+            | RemainderKind::Remark => match reason {
                 LeftReason::PutOff(put_off) => write!(f, "{}, because {reason}", put_off.undone_work()),
                 _ if *kind == RemainderKind::Unfinished => f.write_str(&reason.as_verdict()),
                 _ => reason.fmt(f),
@@ -273,6 +285,7 @@ impl Remainders {
             ("has kept the old kernel on", self.fallback_count, ", because the new one has failed"),
             ("has not started the new kernel on", self.unbooted_count, ""),
             ("has put off a reboot, a restart or an update on", self.put_off_count - self.kernel_only_count, ""),
+            ("lets updates wait as planned on", self.waiting_count, ""),
         ];
         let clauses = clauses.into_iter().filter(|(_, count, _)| *count > 0);
         clauses.map(|(words, count, cause)| format!("{words} {}{cause}", counted(count, "machine")))

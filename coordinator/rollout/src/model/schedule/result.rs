@@ -88,6 +88,10 @@ pub struct OccurrenceResult {
     pub needs_person: bool,
     /// The first machines on which its patch was taken back.
     pub taken_back: Vec<TakenBack>,
+    /// The first versions that its patch has installed although staging can't try them, in words. Since feature level 11.
+    pub untried_versions: String,
+    /// The same for those whose age it has waived.
+    pub waived_versions: String,
 }
 
 /// What an occurrence has done to a machine. The names are part of the API.
@@ -152,7 +156,7 @@ record! { OccurrenceResult {
         1 machine_count, 2 patched_count, 3 packages, 4 has_more_packages, 5 left, 6 left_count, 7 with_dead_source,
         8 with_security_updates, 9 groups_to_upgrade, 10 stopped_because, 11 groups, 12 upgraded_group_count,
         13 left_group_count, 14 suspect_versions, 15 without_scan, 16 halted_by, 17 remainders, 18 rebooted, 19 needs_person,
-        20 announces_guards, 21 taken_back,
+        20 announces_guards, 21 taken_back, 22 untried_versions, 23 waived_versions,
     ],
 }}
 
@@ -192,6 +196,8 @@ impl OccurrenceResult {
             needs_person: false,
             announces_guards: false,
             taken_back: Vec::new(),
+            untried_versions: String::new(),
+            waived_versions: String::new(),
         }
     }
 
@@ -285,6 +291,7 @@ impl OccurrenceResult {
             OccurrenceOutcome::Complete | OccurrenceOutcome::Incomplete if machine_count == 0 => {
                 "had no machine to patch".to_owned()
             }
+            OccurrenceOutcome::Complete if self.remainders.waiting_count > 0 => work,
             OccurrenceOutcome::Complete if patched_count == 0 => format!("had nothing to install on {machines}"),
             OccurrenceOutcome::Complete if patched_count < machine_count => {
                 format!("{work}; the rest had nothing to install")
@@ -353,6 +360,13 @@ impl OccurrenceResult {
         if !self.packages.is_empty() {
             let more = if self.has_more_packages { " and more" } else { "" };
             clauses.push(format!("installed: {}{more}", self.packages.join(", ")));
+        }
+        if !self.untried_versions.is_empty() {
+            clauses
+                .push(format!("untried, because staging lacks the package or the platform: {}", self.untried_versions));
+        }
+        if !self.waived_versions.is_empty() {
+            clauses.push(format!("the age is waived, because newer versions kept coming: {}", self.waived_versions));
         }
         if !self.rebooted.named().is_empty() {
             clauses.push(format!("rebooted: {}", self.rebooted));

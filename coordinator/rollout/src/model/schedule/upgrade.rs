@@ -11,7 +11,7 @@ use super::ScheduleSpec;
 use crate::model::answer::Reason;
 use crate::model::log::Actor;
 use crate::model::state::{Rollout, RolloutStatus, Upgrade};
-use crate::model::task::PatchedVersion;
+use crate::model::task::{PatchedVersion, StagedVersions};
 
 /// What a night has done with an adopted group, from worst to best. The names are part of the API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Encode, Decode, strum::Display)]
@@ -38,7 +38,7 @@ pub enum GroupOutcome {
     /// It is not updated, because a package is held or excluded. Or the schedule has `--security`, and the group has no
     /// security update.
     Withheld,
-    /// The group that it follows proves no version yet, its members are out, or a window or a freeze keeps it closed.
+    /// The group or the schedule that it follows proves no version yet, its members are out, or a window or a freeze keeps it closed.
     Waiting,
     /// It has the versions that it should have.
     UpToDate,
@@ -116,6 +116,8 @@ pub(crate) struct UpgradeTerms {
     pub setter_key: Option<KeyId>,
     /// The failure after which the upgrade has gone back without a person. Since feature level 11.
     pub went_back_for: Option<Reason>,
+    /// The group follows the schedule's staging. Since feature level 11.
+    pub staged: Option<Arc<StagedVersions>>,
 }
 
 /// How an upgrade stands with those that bring the same version to other groups.
@@ -138,7 +140,7 @@ record! { UpgradeTerms {
     required: [spec, until],
     optional: [
         1 requested_by, 2 is_over, 3 left_count, 4 slow_turn_count, 5 outlasts_occurrence, 6 has_changed_nothing, 7 dependencies,
-        8 shared_version, 9 setter_key, 10 slow_nodes, 11 went_back_for,
+        8 shared_version, 9 setter_key, 10 slow_nodes, 11 went_back_for, 12 staged,
     ],
 }}
 

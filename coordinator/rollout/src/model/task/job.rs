@@ -1,9 +1,10 @@
 //! What a task does on each of its machines.
 
 use std::fmt;
+use std::sync::Arc;
 
 use bincode::{Decode, Encode, record};
-use rollcall_ident::{GroupName, Millis, WallTime, mask_arguments};
+use rollcall_ident::{GroupName, Millis, Revision, UserName, WallTime, mask_arguments};
 
 use super::{PatchRollback, PatchRules, VersionSets};
 
@@ -46,6 +47,21 @@ pub struct PatchJob {
     pub timeout: Option<Millis>,
     /// It takes a patch back, and has no versions. Since feature level 10.
     pub rollback: Option<PatchRollback>,
+    /// A schedule that follows another has chosen the versions. Since feature level 11.
+    pub staged: Option<Arc<StagedVersions>>,
+}
+
+/// What binds the work of a follower's night to its staging.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct StagedVersions {
+    /// The schedule whose night it is.
+    pub follower: UserName,
+    /// The schedule that it follows.
+    pub staging: UserName,
+    /// The state from which the leader has chosen the versions.
+    pub chosen_at: Revision,
+    /// The versions that only a broken machine gets, as its repair.
+    pub fixes: VersionSets,
 }
 
 /// Runs a command.
@@ -95,9 +111,20 @@ pub struct DrainJob {
     pub waives_majority: bool,
 }
 
+impl PatchJob {
+    /// The versions for the repair of a broken machine, which skips staging.
+    pub(crate) fn sets_with_fixes(&self) -> VersionSets {
+        let mut sets = self.sets.clone();
+        for (platform, fixes) in self.staged.iter().flat_map(|staged| &staged.fixes) {
+            sets.entry(platform.clone()).or_default().extend(fixes.clone());
+        }
+        sets
+    }
+}
+
 record! { PatchJob {
     required: [rules],
-    optional: [1 sets, 2 timeout, 3 rollback],
+    optional: [1 sets, 2 timeout, 3 rollback, 4 staged],
 }}
 
 record! { RunJob {
@@ -135,6 +162,12 @@ impl Job {
     #[must_use]
     pub fn names_packages(&self) -> bool {
         matches!(self, Self::Patch(patch) if !patch.rules.packages.is_empty())
+    }
+
+    /// Present for the patch of a schedule that follows another.
+    #[must_use]
+    pub fn staged(&self) -> Option<&StagedVersions> {
+        if let Self::Patch(patch) = self { patch.staged.as_deref() } else { None }
     }
 
     /// How many machines without a group may be down during one of its turns.

@@ -14,9 +14,11 @@ pub struct Loss {
     pub patch: Option<RolloutId>,
     /// It has lasted long enough to need a person.
     pub is_lasting: bool,
+    /// The packages of that patch which the unit has used. Empty if that is unknown.
+    pub packages: Vec<String>,
 }
 
 record! { Loss {
     required: [],
-    optional: [1 names, 2 detail, 3 patch, 4 is_lasting],
+    optional: [1 names, 2 detail, 3 patch, 4 is_lasting, 5 packages],
 }}

@@ -30,7 +30,7 @@ pub use event::{StepChange, TaskChange, TaskEvent};
 pub(crate) use installation::Installations;
 pub use installation::{Installation, InstalledOffer, LastPatch};
 pub(crate) use job::quoted;
-pub use job::{DrainJob, Job, JobKind, PatchJob, RunJob};
+pub use job::{DrainJob, Job, JobKind, PatchJob, RunJob, StagedVersions};
 pub use loss::Loss;
 pub use patch::{LeftOutPackage, PatchChange, PatchPlan, PatchRules, PendingUpdates, RebootRule, VersionSets};
 pub(crate) use queue::{Duty, MachineKind, Precedence, Readiness, TaskPlace, TaskQueue};

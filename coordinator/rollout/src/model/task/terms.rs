@@ -3,9 +3,10 @@
 use std::fmt;
 
 use bincode::{Decode, Encode, record};
-use rollcall_ident::{GroupName, NodeName, Revision, RolloutId, WallTime};
+use rollcall_ident::{GroupName, NodeName, Revision, RolloutId, UserName, WallTime};
 
 use crate::model::answer::{Reason, WaitingOn};
+use crate::model::schedule::StagingTrouble;
 
 /// How a patch ends without a person.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -79,6 +80,8 @@ pub enum PatchWait {
     BeyondSchedule { node: NodeName, why: Reason },
     /// A member of another generic group with the same package is down. Remedy: That member is healthy again.
     SamePackageDown { node: NodeName, group: GroupName },
+    /// The schedule follows a staging that is not well. Remedy: Repair staging. After an outage, a later night goes on.
+    StagingUnwell { staging: UserName, trouble: StagingTrouble },
 }
 
 record! { PatchTerms {
@@ -128,7 +131,7 @@ impl PatchWait {
             | Self::UnhealthyBefore { node, .. }
             | Self::BeyondSchedule { node, .. }
             | Self::SamePackageDown { node, .. } => Some(node),
-            Self::OutOfTime | Self::SuspectVersions { .. } => None,
+            Self::OutOfTime | Self::SuspectVersions { .. } | Self::StagingUnwell { .. } => None,
         }
     }
 }
@@ -147,6 +150,9 @@ impl fmt::Display for PatchWait {
             Self::BeyondSchedule { node, why } => write!(f, "{node}, which the schedule may not upgrade: {why}"),
             Self::SamePackageDown { node, group } => {
                 write!(f, "{group} on {node}, which is down and may be part of the same cluster")
+            }
+            Self::StagingUnwell { staging, trouble } => {
+                write!(f, "the schedule {staging}, which is not well: {trouble}")
             }
             Self::SuspectVersions { rollout } => write!(f, "a decision about the suspect versions of {rollout}"),
         }

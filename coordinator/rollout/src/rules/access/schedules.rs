@@ -25,6 +25,9 @@ impl Rules<'_> {
                     self.identity.require(Role::Admin)?;
                 }
                 let kind = if spec.is_exclusive { JobKind::Run } else { JobKind::Patch };
+                // A follower reads their versions, and may upgrade a group that has members there.
+                spec.stagings(self.state)
+                    .try_for_each(|staging| self.may_start_on_all_of(&staging.spec, JobKind::Patch))?;
                 self.may_start_on_all_of(spec, kind).and_then(|()| may_end())
             }
             ScheduleVerb::Remove => may_end(),
@@ -36,6 +39,9 @@ impl Rules<'_> {
             | ScheduleVerb::StartUpgrade(_)
             | ScheduleVerb::NoteGroup { .. }
             | ScheduleVerb::NoteNoWork { .. }
+            | ScheduleVerb::NoteVersions { .. }
+            | ScheduleVerb::NoteOffers { .. }
+            | ScheduleVerb::NoteDependents { .. }
             | ScheduleVerb::NotePing { .. }
             | ScheduleVerb::NoteScans { .. }
             | ScheduleVerb::NoteProblem { .. } => Err(AccessRejection::CoordinatorOnly.into()),
@@ -66,7 +72,7 @@ impl Rules<'_> {
     }
 
     fn may_start_on_all_of(&self, spec: &ScheduleSpec, kind: JobKind) -> Verdict {
-        let selected = self.state.nodes.values().filter(|node| spec.selects(node));
+        let selected = self.state.nodes.values().filter(|node| spec.matches(node));
         self.may_start_task(kind, selected.map(|node| &node.id))
     }
 }

@@ -85,6 +85,7 @@ pub fn level_to_propose(command: &Command) -> u32 {
             Feature::MailDelivery.level()
         }
         Command::StartTask(request) if request.job.names_packages() => Feature::UrgentFixes.level(),
+        Command::Schedule(command) if command.verb.is_of_staging() => Feature::Staging.level(),
         _ if command.accepting_part().is_some() => Feature::TurnGuards.level(),
         _ => SERVING_LEVEL,
     }
@@ -137,6 +138,7 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
         Command::NoteProblems(_) => Feature::Vigilance,
         Command::AddWindow { window, .. } if window.is_monthly() => Feature::MonthlyCalendars,
         Command::Schedule(command) => match &command.verb {
+            verb if verb.is_of_staging() => Feature::Staging,
             ScheduleVerb::Set(spec) if spec.window.is_monthly() => Feature::MonthlyCalendars,
             ScheduleVerb::Set(spec) if spec.patch.rules.ungrouped_parallel > 0 => Feature::UngroupedParallel,
             ScheduleVerb::Set(spec) if spec.patch.rules.rolls_back_on_failure => Feature::PatchRollbacks,

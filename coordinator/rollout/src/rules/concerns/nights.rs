@@ -74,9 +74,11 @@ impl Leftover<'_> {
             | LeftReason::NoScan(_)
             | LeftReason::DeadSources(_) => is_repeated,
             LeftReason::FailedUnits(_) => true,
+            LeftReason::Staging(wait) => is_repeated && wait.until.is_none(),
             // The next kernel ends a fallback. No night repairs a boot loader.
             LeftReason::MissingKernel(kernel) => is_repeated && kernel.is_passed_over && kernel.failure.is_none(),
             LeftReason::Unmarked
+            | LeftReason::LeftToFollower { .. }
             | LeftReason::Excluded
             | LeftReason::Phased
             | LeftReason::RebootDue(_)
@@ -123,7 +125,7 @@ pub(crate) fn is_left_twice(state: &State, schedule: &Schedule, subject: &Subjec
             schedule.times_left(state, node) >= 2
                 && node.out.is_none()
                 && node.hold.is_none()
-                && schedule.spec.selects(node)
+                && schedule.spec.selects(state, node)
         }),
         Subject::Group(name) => takes_upgrades(state, name) && schedule.times_group_left(state, name) >= 2,
         Subject::Rollout(_) | Subject::Problem(_) => false,
@@ -182,7 +184,7 @@ pub(crate) fn remainder_for_person<'a>(state: &State, schedule: &'a Schedule, no
     };
     schedule.remainders_of(node.id).iter().find(|remainder| {
         is_for_person(run, remainder)
-            && schedule.spec.selects(node)
+            && schedule.spec.selects(state, node)
             && !schedule.is_remainder_gone(state, node, remainder)
             && !is_upgraded(remainder)
             && !waits_after_rollback(state, schedule, node, remainder)

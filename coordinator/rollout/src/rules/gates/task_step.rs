@@ -14,6 +14,7 @@ use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::is_uncovered;
 use crate::rules::cluster::quorum::may_reach_a_peers_key;
 use crate::rules::schedule::occurrence_has_opened;
+use crate::rules::schedule::staging::staging_is_well;
 use crate::rules::work::needed_units::add_needing_groups;
 use crate::rules::work::patch_terms::postponement;
 use crate::rules::work::suspects::awaited_decision;
@@ -219,7 +220,15 @@ impl<'a> TaskStep<'a> {
         let suspected = || awaited_decision(self.state, self.task, self.node);
         self.postponement()
             .or_else(|| suspected().map(|rollout| PatchWait::SuspectVersions { rollout }))
+            .or_else(|| self.wait_for_staging())
             .or_else(|| self.earlier_fault())
+    }
+
+    /// A repair skips staging, a turn that has begun to install finishes, and a mere restart needs nothing from there.
+    fn wait_for_staging(&self) -> Option<PatchWait> {
+        let installs = self.step.machine().plan.as_ref().is_some_and(|plan| !plan.changes.is_empty());
+        let is_bound = installs && !self.may_be_repair() && !self.step.is_changed_by_patch();
+        staging_is_well(self.state, self.task.target.staged().filter(|_| is_bound)?).err()
     }
 
     /// Whether a fault that its machine has now keeps it from the turn. A retry may be the repair, and a drain may itself fail a check.
@@ -313,10 +322,11 @@ pub(crate) fn uses_every_budget(state: &State, kind: JobKind, plan: Option<&Patc
 }
 
 impl Node {
-    /// Whether its agent would install all updates, although the job names only some packages.
+    /// Whether its agent would install more than the job allows: the named packages, or those that staging has run.
     #[must_use]
     pub fn ignores_packages_of(&self, job: &Job) -> bool {
-        job.names_packages() && !self.knows(Feature::UrgentFixes)
+        (job.names_packages() && !self.knows(Feature::UrgentFixes))
+            || (job.staged().is_some() && self.ignores_staging())
     }
 }
 

@@ -7,8 +7,8 @@ use std::mem::discriminant;
 use rollcall_ident::{Feature, GroupName, StableSort as _, WallTime};
 
 use crate::model::schedule::{
-    GroupOutcome, LeftReason, MachineScan, MissingKernel, Occurrence, Remainder, RemainderKind, Remainders,
-    ScannedUpdate, Schedule, SharedRemainder, UpdateObstacle,
+    GroupOutcome, LackedUpdate, LeftReason, MachineScan, MissingKernel, Occurrence, Remainder, RemainderKind,
+    Remainders, ScannedUpdate, Schedule, SharedRemainder, StagingWait, UpdateObstacle, WaitCause,
 };
 use crate::model::state::{Node, SkipCause, State};
 use crate::model::task::{PatchPlan, RebootRule};
@@ -92,8 +92,16 @@ impl MachineFacts<'_> {
         // Without any marks every update is unmarked, and the machine is unknown.
         let updates = scan.updates.iter().map(|update| self.with_known_class(update));
         for update in &Vec::from_iter(updates.filter(|update| update.is_security || !self.lacks_marks(scan))) {
-            let kind = update.kind();
             let reason = self.why_lacked(update, scan);
+            if matches!(update.obstacle, Some(UpdateObstacle::Staging(_))) && !matches!(reason, LeftReason::Staging(_))
+            {
+                continue;
+            }
+            let kind = match &reason {
+                reason if reason.is_planned() => RemainderKind::AwaitedUpdates,
+                LeftReason::Staging(_) if !update.is_security => RemainderKind::PutOff,
+                _ => update.kind(),
+            };
             let place =
                 found.iter().position(|other| other.kind == kind && other.reason == reason).unwrap_or_else(|| {
                     found.push(self.remainder(kind, reason));
@@ -153,6 +161,7 @@ impl MachineFacts<'_> {
             Some(UpdateObstacle::Excluded) => LeftReason::Excluded,
             Some(UpdateObstacle::Phased) => LeftReason::Phased,
             _ if is_suspect() => LeftReason::Suspect,
+            _ if let Some(reason) = self.wait_for_staging(&update.name, obstacle.as_ref()) => reason,
             // Like the next night, it waits for a newer version.
             Some(UpdateObstacle::Adopted(group)) if self.has_taken_back(group) => {
                 LeftReason::Adopted { group: group.clone(), outcome: Some(GroupOutcome::Waiting) }
@@ -165,13 +174,54 @@ impl MachineFacts<'_> {
             }
             _ if !is_security && self.schedule.spec.patch.rules.is_security_only => LeftReason::Unmarked,
             Some(UpdateObstacle::Blocked(cause)) => LeftReason::Blocked(cause.clone()),
-            None => {
+            None | Some(UpdateObstacle::Staging(_)) => {
                 let put_off = scan.put_off.iter().find(|put_off| put_off.packages.contains(&update.name));
                 let of_risk = put_off.map(|put_off| LeftReason::PutOff(Box::new(put_off.clone())));
                 let reason = of_risk.or_else(|| self.left_by_patch.clone()).or_else(|| self.dead_sources(Some(scan)));
                 reason.unwrap_or(LeftReason::Unplanned)
             }
         }
+    }
+
+    /// Why a follower has not taken the update, or why staging leaves it to one. Work that has not finished the machine says more.
+    fn wait_for_staging(&self, name: &str, obstacle: Option<&UpdateObstacle>) -> Option<LeftReason> {
+        let group = match obstacle {
+            Some(UpdateObstacle::Adopted(group) | UpdateObstacle::Staging(Some(group))) => Some(group),
+            _ => None,
+        };
+        let is_unfinished = match group.map(|group| (group, self.occurrence.groups.get(group))) {
+            None => self.left_by_patch.is_some(),
+            Some((_, Some(part))) => part.outcome.is_trouble(),
+            Some((group, None)) => {
+                let follower = self.state.follower_upgrading(group)?.clone();
+                return Some(LeftReason::LeftToFollower { group: group.clone(), follower });
+            }
+        };
+        let offer = self.schedule.offer_on(self.node, name, group).filter(|_| self.occurrence.staged.is_some())?;
+        offer.wait.clone().filter(|_| !is_unfinished).map(|wait| LeftReason::Staging(Box::new(wait)))
+    }
+
+    /// Since when the machine has waited for staging with these packages, and whether the night before had no end date either.
+    fn past_of_wait(&self, remainder: &Remainder, wait: &StagingWait) -> (Option<WallTime>, bool) {
+        let has_moved = |update: &LackedUpdate| {
+            let mut groups = [None].into_iter().chain(self.node.services.keys().map(Some));
+            let offer = groups.find_map(|group| self.schedule.offer_on(self.node, &update.name, group));
+            offer.is_some_and(|offer| offer.passed.is_some()) && wait.cause != WaitCause::Dependency
+        };
+        // A package that has just got a newer version begins a new wait.
+        let unmoved = Vec::from_iter(remainder.updates.iter().filter(|update| !has_moved(update)));
+        let has_one = |earlier: &&Remainder| {
+            earlier.kind.can_be_overdue()
+                && earlier.updates.iter().any(|own| unmoved.iter().any(|update| update.name == own.name))
+        };
+        let was_open = |earlier: &Remainder| match &earlier.reason {
+            LeftReason::Staging(before) => {
+                before.until.is_none() || (before.cause == wait.cause && wait.cause == WaitCause::NotInstalled)
+            }
+            _ => false,
+        };
+        let earlier = || self.earlier.iter().filter(has_one);
+        (earlier().map(|earlier| earlier.since).min(), earlier().any(was_open))
     }
 
     /// Whether the night has taken the group's upgrade back, and its members are well again.
@@ -238,7 +288,11 @@ impl MachineFacts<'_> {
     /// Sets since when it lasts, whether it needs a person, and whether it is news.
     fn compare_with_earlier(&self, remainder: &mut Remainder) {
         let goes_on = |earlier: &&Remainder| match remainder.kind {
-            RemainderKind::SecurityUpdates | RemainderKind::DeferredUpdates | RemainderKind::UnmarkedUpdates => {
+            RemainderKind::SecurityUpdates | RemainderKind::AwaitedUpdates => {
+                matches!(earlier.kind, RemainderKind::SecurityUpdates | RemainderKind::AwaitedUpdates)
+                    && shares_package(earlier, remainder)
+            }
+            RemainderKind::DeferredUpdates | RemainderKind::UnmarkedUpdates => {
                 earlier.kind == remainder.kind && shares_package(earlier, remainder)
             }
             RemainderKind::Unknown | RemainderKind::PutOff => earlier.kind == remainder.kind,
@@ -248,17 +302,25 @@ impl MachineFacts<'_> {
         let first_found_at: Option<WallTime> = self.earlier.iter().filter(goes_on).map(|earlier| earlier.since).min();
         let has_caught_up = self.left_by_patch.as_ref() == Some(&remainder.reason) && self.is_finished_elsewhere();
         let first_found_at = first_found_at.filter(|_| !has_caught_up);
+        // A planned wait is no trouble that could repeat itself.
+        let is_repeated =
+            first_found_at.is_some() && self.earlier.iter().filter(goes_on).any(|earlier| !earlier.reason.is_planned());
+        let (first_found_at, is_repeated) = match &remainder.reason {
+            LeftReason::Staging(wait) => self.past_of_wait(remainder, wait),
+            _ => (first_found_at, is_repeated),
+        };
         remainder.since = first_found_at.map_or(remainder.since, |at| at.min(remainder.since));
         let Self { state, schedule, node, was_closed, .. } = *self;
-        let is_repeated = first_found_at.is_some();
         remainder.needs_person = Leftover { state, schedule, node, remainder, is_repeated, was_closed }.needs_person();
-        remainder.is_new = !self.earlier.iter().any(|earlier| {
-            earlier.kind == remainder.kind
-                && has_same_cause(&earlier.reason, &remainder.reason)
-                && earlier.needs_person >= remainder.needs_person
-                && earlier.more_update_count >= remainder.more_update_count
-                && remainder.updates.iter().all(|update| earlier.updates.contains(update))
-        });
+        let is_told = !remainder.reason.is_planned() || remainder.needs_person;
+        remainder.is_new = is_told
+            && !self.earlier.iter().any(|earlier| {
+                earlier.kind == remainder.kind
+                    && has_same_cause(&earlier.reason, &remainder.reason)
+                    && earlier.needs_person >= remainder.needs_person
+                    && earlier.more_update_count >= remainder.more_update_count
+                    && remainder.updates.iter().all(|update| earlier.updates.contains(update))
+            });
     }
 
     fn is_finished_elsewhere(&self) -> bool {
@@ -291,6 +353,9 @@ fn has_same_cause(earlier: &LeftReason, now: &LeftReason) -> bool {
         }
         (LeftReason::Adopted { group, .. }, LeftReason::Adopted { group: now, .. })
         | (LeftReason::NotUpgraded { group, .. }, LeftReason::NotUpgraded { group: now, .. }) => group == now,
+        (LeftReason::Staging(earlier), LeftReason::Staging(now)) => {
+            discriminant(&earlier.cause) == discriminant(&now.cause)
+        }
         (LeftReason::PutOff(earlier), LeftReason::PutOff(now)) => {
             (&earlier.risk, &earlier.subject) == (&now.risk, &now.subject) && earlier.is_reboot_due >= now.is_reboot_due
         }
@@ -326,6 +391,7 @@ pub(super) fn sum_up(machines: &[(&Node, Vec<Remainder>)]) -> Remainders {
         fallback_count: count(&|remainder| has_fallen_back(remainder) == Some(true)),
         unbooted_count: count(&|remainder| has_fallen_back(remainder) == Some(false)),
         kernel_only_count: put_off_count - risk_count,
+        waiting_count: count(&|remainder| remainder.kind == RemainderKind::AwaitedUpdates && !remainder.is_unconfirmed),
         // A night without a scan does not end the need for a person.
         needing_person_count: count(&|remainder| remainder.needs_person),
         ..Remainders::default()

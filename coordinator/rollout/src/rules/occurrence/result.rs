@@ -9,10 +9,10 @@ use crate::model::answer::NameList;
 use crate::model::map::Map;
 use crate::model::schedule::{
     GroupOutcome, GroupPart, LeftMachine, LeftReason, MAX_RESULTS, MachineMark, MachineOutcome, Occurrence,
-    OccurrenceOutcome, OccurrenceResult, Remainder, RemainderKind, Schedule,
+    OccurrenceOutcome, OccurrenceResult, Offer, Remainder, RemainderKind, Schedule,
 };
 use crate::model::state::{Node, Phase, RolloutStatus, SkipCause, State, Step};
-use crate::model::task::{Job, JobKind, Task, summary_of};
+use crate::model::task::{Job, JobKind, PatchedVersion, Task, summary_of};
 use crate::rules::concerns::nights;
 use crate::rules::occurrence::counts::{SecurityUpdates, security_updates_on};
 use crate::rules::occurrence::groups::{halted_by, mark_of_member, members_taken_back};
@@ -43,7 +43,7 @@ impl<'a> Stock<'a> {
         let was_at_work =
             |node: &Node| patch.and_then(|it| it.steps.get(&node.id)).is_some_and(Step::is_changed_by_patch);
         let is_judged = |node: &Node| node.out.is_none() || is_scanned(state, node);
-        let counts = |node: &&Node| (schedule.spec.selects(node) && is_judged(node)) || was_at_work(node);
+        let counts = |node: &&Node| (schedule.spec.selects(state, node) && is_judged(node)) || was_at_work(node);
         let machines = state.nodes_by_name(None).filter(counts).collect();
         let stock = Self { state, schedule, occurrence, patch, machines, remainders: Vec::new() };
         Self { remainders: stock.remainders_by_machine(), ..stock }
@@ -86,7 +86,9 @@ impl<'a> Stock<'a> {
         let ending = self.patch.and_then(|patch| patch.ended.as_ref());
         let reports = self.machines.iter().filter_map(|node| node.pending.as_deref());
         let mut groups: BTreeSet<_> = reports.flat_map(|pending| &pending.groups_with_updates).collect();
-        groups.retain(|group| !self.occurrence.groups.contains_key(group));
+        groups.retain(|group| {
+            !self.occurrence.groups.contains_key(group) && self.state.follower_upgrading(group).is_none()
+        });
         let suspects: BTreeMap<_, _> = self.machines.iter().flat_map(|node| self.state.suspects_for(node)).collect();
         let waiting = suspects.into_iter().flat_map(|(origin, suspects)| {
             suspects.versions.iter().filter(move |version| self.may_wait_for(*origin, &version.name))
@@ -110,10 +112,26 @@ impl<'a> Stock<'a> {
             with_security_updates: unscanned_where(&|node| self.security_updates_on(node) == SecurityUpdates::Pending),
             without_scan: unscanned_where(&|node| self.security_updates_on(node) == SecurityUpdates::Unknown),
             stopped_because: ending.filter(|_| outcome == OccurrenceOutcome::Stopped).map(|ending| ending.why.clone()),
+            untried_versions: self.installed_offers(|offer| offer.is_untried),
+            waived_versions: self.installed_offers(|offer| offer.is_waived),
             halted_by: self.patch.and_then(|patch| halted_by(self.state, patch)),
             groups_to_upgrade: groups.into_iter().take(MAX_NAMED).cloned().collect(),
             ..OccurrenceResult::new(self.occurrence.clone(), outcome, self.state.now.wall_time)
         }
+    }
+
+    /// The first versions that a follower's patch has installed, and for whose offers this holds.
+    fn installed_offers(&self, holds: impl Fn(&Offer) -> bool) -> String {
+        let Some(patch) = self.patch.filter(|patch| patch.target.staged().is_some()) else { return String::new() };
+        let received = self.machines.iter().filter(|node| !self.is_taken_back(node)).flat_map(|node| {
+            let is_meant = |got: &PatchedVersion| {
+                let offer = self.schedule.offer_on(node, &got.name, None);
+                offer.is_some_and(|offer| offer.passed.as_ref() == Some(&got.version) && holds(offer))
+            };
+            let versions = self.step_on(node).into_iter().flat_map(|step| patch.versions_received_by(step));
+            Vec::from_iter(versions.filter(is_meant))
+        });
+        summary_of(&received.collect())
     }
 
     /// False if the night's patch lacks this suspect package of an earlier one, and no machine's plan has left it out.

@@ -73,15 +73,17 @@ impl<'a> Coverage<'a> {
         })
     }
 
-    /// What was set, and the present rights of whoever has set it.
-    fn terms(self) -> (&'a ScheduleSpec, Option<Identity<'a>>) {
-        (&self.schedule.spec, self.state.identify(self.schedule.proof, self.state.now).ok())
+    /// What was set, and the present rights of whoever has set it. Those of its stagings decide which machines it leaves out.
+    fn terms(self) -> Vec<(&'a ScheduleSpec, Option<Identity<'a>>)> {
+        let Self { state, schedule, .. } = self;
+        let schedules = [schedule].into_iter().chain(schedule.spec.stagings(state));
+        schedules.map(|schedule| (&*schedule.spec, state.identify(schedule.proof, state.now).ok())).collect()
     }
 
     fn includes(&mut self, node: &'a Node) -> bool {
         let Self { state, schedule, .. } = *self;
         let calendar = || OpenMachines::during(state, schedule.openings_for_groups(state, today(state)), Vec::new());
-        schedule.spec.selects(node)
+        schedule.spec.selects(state, node)
             && state.inability_of(node).is_none()
             && state.authorize_task(schedule.proof, state.now, JobKind::Run, [&node.id]).is_ok()
             && (state.groups_of(node).all(|(group, _)| group.windows.is_empty())

@@ -96,7 +96,7 @@ impl State {
                     && !schedule.is_remainder_gone(self, node, remainder)
                     && (is_of_sources || !is_refreshed())
             };
-            schedule.remainders_of(node.id).iter().any(still_holds) && schedule.spec.selects(node)
+            schedule.remainders_of(node.id).iter().any(still_holds) && schedule.spec.selects(self, node)
         })
     }
 }

@@ -2,7 +2,9 @@
 
 pub(crate) mod exclusive;
 mod left;
+pub(crate) mod offers;
 pub(crate) mod scans;
+pub(crate) mod staging;
 pub(crate) mod upgrade_terms;
 pub(crate) mod way_back;
 
@@ -15,7 +17,7 @@ use crate::model::answer::{Rejection, WaitingOn};
 use crate::model::log::{Actor, Proposal};
 use crate::model::policy::{Freeze, Window, openness};
 use crate::model::schedule::{
-    CLOCK_TOLERANCE, GroupOutcome, GroupPart, Occurrence, OccurrenceOutcome, Schedule, ScheduleVerb,
+    CLOCK_TOLERANCE, GroupOutcome, GroupPart, Occurrence, OccurrenceOutcome, Offer, OfferKey, Schedule, ScheduleVerb,
 };
 use crate::model::state::{Group, Node, State};
 use crate::model::task::{Job, JobKind, PatchJob, PatchTerms, StartTask, VersionSets};
@@ -80,7 +82,7 @@ impl Schedule {
 
     /// The machines that it selects now, by name.
     pub fn machines_in<'a>(&'a self, state: &'a State) -> impl Iterator<Item = &'a Node> {
-        state.nodes_by_name(None).filter(|node| self.spec.selects(node))
+        state.nodes_by_name(None).filter(|node| self.spec.selects(state, node))
     }
 
     /// INVARIANT I-78: a schedule patches only what its setter may patch now.
@@ -88,10 +90,13 @@ impl Schedule {
         state.authorize_task(self.proof, state.now, JobKind::Patch, [&node.id]).is_ok()
     }
 
-    /// Whether it upgrades the group: that is adopted, has not opted out, and has only members that it selects.
+    /// Whether it upgrades the group: that is adopted, has not opted out, and has only members that it selects. A follower
+    /// also takes a group that has further members in staging.
     #[must_use]
     pub fn upgrades(&self, state: &State, group: &Group) -> bool {
-        takes_scheduled_upgrades(group) && state.members(group).all(|(node, _)| self.spec.selects(node))
+        takes_scheduled_upgrades(group)
+            && state.members(group).all(|(node, _)| self.spec.may_upgrade_member(state, node))
+            && state.members(group).any(|(node, _)| self.spec.selects(state, node))
     }
 
     /// Whether the group's windows and freezes let it be upgraded before the running occurrence ends.
@@ -103,7 +108,7 @@ impl Schedule {
 
     /// The groups for which the leader must plan an upgrade. One with another rollout waits for its end, unless that awaits a fix.
     pub fn unplanned_groups<'a>(&'a self, state: &'a State) -> impl Iterator<Item = &'a GroupPart> {
-        let running = self.running.iter().filter(|running| running.obstacle.is_none());
+        let running = self.running.iter().filter(|running| running.obstacle.is_none() && !self.lacks_offers());
         let parts = running.flat_map(|running| running.groups.values());
         let is_free = |group| state.active_rollout(group).is_none() || state.upgrade_awaiting_fix(group).is_some();
         parts.filter(move |part| part.outcome == GroupOutcome::Planning && is_free(&part.group))
@@ -172,11 +177,27 @@ impl Schedule {
         (!running.has_asked_machines() && running.obstacle.is_none()).then_some(running.revision)
     }
 
-    /// The patch of the running occurrence. It scans the nodes.
+    /// Whether it follows another, and its running occurrence has not decided yet what it may install.
+    #[must_use]
+    pub fn lacks_offers(&self) -> bool {
+        self.spec.follows.is_some() && self.running.as_ref().is_some_and(|running| running.staged.is_none())
+    }
+
+    /// The revision of the occurrence for which the leader must decide that.
+    #[must_use]
+    pub fn undecided_occurrence(&self, state: &State) -> Option<Revision> {
+        let running = self.running.as_ref().filter(|running| !running.is_over_at(state.now.wall_time))?;
+        (self.lacks_offers() && running.obstacle.is_none() && running.scans_until.is_none()).then_some(running.revision)
+    }
+
+    /// The patch of the running occurrence. A follower's has the versions that have passed, in place of `versions`. It scans
+    /// the nodes.
     #[must_use]
     pub fn patch_with(&self, state: &State, versions: VersionSets) -> StartTask {
         let nodes = self.machines_in(state).filter(|node| self.may_patch(state, node)).map(|node| node.id);
-        let job = Job::Patch(PatchJob { sets: versions, ..self.spec.patch.clone() });
+        let staged = self.running.as_ref().and_then(|running| running.staged.clone());
+        let sets = if staged.is_some() { passed_versions(self.offers.iter()) } else { versions };
+        let job = Job::Patch(PatchJob { sets, staged, ..self.spec.patch.clone() });
         let until = self.running.as_ref().map(|running| running.until);
         let terms = PatchTerms { keeps_going: true, until, puts_off_risks: state.has(Feature::MachineGuards) };
         StartTask { parallel: self.spec.parallel, terms, ..StartTask::new(job, nodes.collect::<BTreeSet<NodeId>>()) }
@@ -192,6 +213,16 @@ impl Schedule {
             ..Proposal::internal(verb.on(name).proved(self.proof))
         }
     }
+}
+
+/// The versions among these offers that a patch may install.
+pub fn passed_versions<'a>(offers: impl Iterator<Item = (&'a OfferKey, &'a Offer)>) -> VersionSets {
+    let mut sets = VersionSets::new();
+    for (key, offer) in offers.filter(|(key, _)| key.group.is_none()) {
+        let set = sets.entry(key.platform.clone()).or_default();
+        set.extend(offer.passed.clone().map(|version| (key.name.clone(), version)));
+    }
+    sets
 }
 
 /// Holds the work of an occurrence that a clock has begun too early. Another leader's clock may open the window later.

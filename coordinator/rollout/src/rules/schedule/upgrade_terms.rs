@@ -12,6 +12,7 @@ use crate::model::task::{JobKind, PatchWait};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::releases::hops::{is_one_way_hop, system_package_of};
 use crate::rules::schedule::occurrence_has_opened;
+use crate::rules::schedule::staging::staging_is_well;
 use crate::rules::schedule::way_back::{awaited_repair, members_broken_earlier};
 use crate::rules::work::candidate::Candidate;
 use crate::rules::work::suspects::record_against_upgrade;
@@ -48,7 +49,9 @@ impl ScheduleSpec {
             return Some(Cause::PlanHasSuspects { rollout });
         }
         if plan.more_change_count > 0
-            && (!self.patch.rules.excluded.is_empty() || state.suspects_for(node).next().is_some())
+            && (!self.patch.rules.excluded.is_empty()
+                || self.stages(group)
+                || state.suspects_for(node).next().is_some())
         {
             return Some(Cause::PlanTooLong);
         }
@@ -59,7 +62,8 @@ impl ScheduleSpec {
     fn may_move_along(&self, state: &State, moved: &Group, group: &Group) -> bool {
         let is_proven_alike = moved.policy.upgrade_from.is_empty()
             || (!group.policy.upgrade_from.is_empty() && group.policy.upgrade_min_age >= moved.policy.upgrade_min_age);
-        let is_covered = self.selector.is_empty() || state.members(moved).all(|(node, _)| self.selects(node));
+        let is_covered =
+            self.selector.is_empty() || state.members(moved).all(|(node, _)| self.may_upgrade_member(state, node));
         moved.policy.scheduled_upgrades && is_proven_alike && is_covered
     }
 }
@@ -110,7 +114,7 @@ fn wait_by_terms(candidate: &Candidate<'_>, terms: &UpgradeTerms) -> Option<Patc
     if let Some(setback) = step.machine().setback.as_ref().filter(|setback| setback.is_delayed) {
         return Some(PatchWait::Setback { node: node.name.clone(), why: setback.why.clone() });
     }
-    let objection = if !terms.spec.selects(node) || !group.policy.scheduled_upgrades {
+    let objection = if !terms.spec.may_upgrade_member(state, node) || !group.policy.scheduled_upgrades {
         Some(Cause::NotSelected)
     } else if !is_within_setters_rights(candidate, terms) {
         Some(Cause::SetterLacksRights)
@@ -126,7 +130,19 @@ fn wait_by_terms(candidate: &Candidate<'_>, terms: &UpgradeTerms) -> Option<Patc
         candidate.plan().and_then(|plan| terms.spec.objection_to(state, group, node, plan))
     };
     let beyond = objection.map(|why| PatchWait::BeyondSchedule { node: node.name.clone(), why: why.into() });
-    beyond.or_else(|| earlier_fault(candidate))
+    beyond.or_else(|| wait_for_staging(candidate, terms)).or_else(|| earlier_fault(candidate))
+}
+
+/// Only the repair of a broken member skips staging.
+fn wait_for_staging(candidate: &Candidate<'_>, terms: &UpgradeTerms) -> Option<PatchWait> {
+    let Candidate { state, group, rollout, node, .. } = *candidate;
+    let is_repair = || members_broken_earlier(state, rollout).any(|broken| broken == node.id);
+    let staged = terms.staged.as_ref().filter(|_| !is_repair())?;
+    staging_is_well(state, staged).err().or_else(|| {
+        let why =
+            state.schedules.get(&staged.follower)?.objection_of_staging(state, (group, node), candidate.plan()?)?;
+        Some(PatchWait::BeyondSchedule { node: node.name.clone(), why: why.into() })
+    })
 }
 
 /// INVARIANT I-78: each turn asks the setter's present rights.

@@ -69,6 +69,7 @@ pub(super) fn machine_plans(
         let order = keeps_going.then(|| KeepGoingOrder {
             barred: std::mem::take(&mut barred),
             takes_unlisted: false,
+            lists_all: patch.staged.is_some(),
             puts_off_risks: start.terms.puts_off_risks,
         });
         let guards = guards.map(|accepted| convert::guards(&GuardsOrder { accepted: accepted.clone(), barred }));

@@ -6,7 +6,7 @@ use rollcall_ident::{Millis, NodeId, RolloutId, WallTime};
 use rollcall_planning::patch::sets_to_wire;
 use rollcall_rollout::{
     Group, Job, JobKind, Node, Phase, Rejection, RolloutStatus, State, Step, Task, VersionSets, outage_in,
-    trouble_of_member,
+    trouble_of_machine,
 };
 use rollcall_upgrades::patch::Survey;
 use tonic::{Code, Status};
@@ -96,14 +96,9 @@ fn expect_health(state: &State, task: &Task) -> Result<(), Status> {
     let patched = task.steps.values().filter(|step| step.phase == Phase::Succeeded);
     let patched: Vec<&Node> =
         patched.filter_map(|step| state.nodes().get(&step.node)).filter(|it| it.out.is_none()).collect();
-    let trouble_of = |node: &&Node| {
-        let is_lost =
-            (node.session().is_none() && !state.has_running_turn(node.id)).then(|| format!("{} is away", node.name));
-        groups_of(state, task).find_map(|group| trouble_of_member(state, group, node)).or(is_lost)
-    };
     let trouble = groups_of(state, task)
         .find_map(|group| outage_in(state, group))
-        .or_else(|| patched.iter().find_map(trouble_of));
+        .or_else(|| patched.iter().find_map(|node| Some(trouble_of_machine(state, node)?.to_string())));
     let trouble = trouble.or_else(|| patched.is_empty().then(|| "its machines are out or were removed".to_owned()));
     trouble
         .map_or(Ok(()), |trouble| Err(refusal("like_unhealthy", format!("{} proves nothing now: {trouble}", task.id))))

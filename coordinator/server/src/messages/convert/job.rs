@@ -50,6 +50,7 @@ pub(super) fn parse_patch_job(v1::PatchJob { rules, sets, timeout_ms }: v1::Patc
         sets: parse_sets(&sets)?,
         timeout: parse_timeout(timeout_ms)?,
         rollback: None,
+        staged: None,
     })
 }
 

@@ -22,6 +22,9 @@ const MAX_PATTERNS: usize = 64;
 const MAX_SETS: usize = 16;
 const MAX_VERSIONS: usize = 5_000;
 
+/// BOUND: the packages that a failed unit has used.
+const MAX_PACKAGES_OF_LOSS: usize = 100;
+
 /// BOUND: the bytes of one set. An agent must accept orders with one for each active task.
 const MAX_SET_BYTES: usize = 512 << 10;
 
@@ -189,7 +192,8 @@ pub(super) fn machine_repair(MachineRepair { patch, reboots }: MachineRepair) ->
 
 pub(super) fn keep_going(order: &KeepGoingOrder) -> v1::KeepGoing {
     let suspects = versions(&order.barred);
-    v1::KeepGoing { suspects, takes_unlisted: order.takes_unlisted, puts_off_risks: order.puts_off_risks }
+    let KeepGoingOrder { takes_unlisted, puts_off_risks, lists_all, .. } = *order;
+    v1::KeepGoing { suspects, takes_unlisted, puts_off_risks, lists_all, keeps_lists: false }
 }
 
 /// The guards of a task's turn, for an agent.
@@ -203,9 +207,18 @@ pub(super) fn versions(by_package: &BTreeMap<String, BTreeSet<String>>) -> Vec<v
 }
 
 pub(super) fn parse_losses(losses: v1::MachineLosses) -> Result<Vec<Loss>, FieldError> {
-    let parse = |v1::MachineLoss { names, detail, patch_id, lasting }| {
+    let parse = |v1::MachineLoss { names, detail, patch_id, lasting, mut packages }| {
         let (detail, patch) = (masked(&detail, MAX_DETAIL_BYTES, Keep::Begin), super::optional("patch_id", &patch_id)?);
-        Ok(Loss { names: first_units(names), detail, patch, is_lasting: lasting })
+        let is_whole = packages.len() <= MAX_PACKAGES_OF_LOSS;
+        // A part of the list would leave the other packages unsuspected.
+        packages.retain(|_| is_whole);
+        Ok(Loss {
+            names: first_units(names),
+            detail,
+            patch,
+            is_lasting: lasting,
+            packages: packages.into_iter().map(cut).collect(),
+        })
     };
     losses.values.into_iter().take(MAX_PENDING_ITEMS).map(parse).collect()
 }

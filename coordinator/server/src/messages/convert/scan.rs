@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rollcall_ident::{Feature, GroupName, NodeId, Risk, StableSort as _, TrialFailure};
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    LackedUpdate, MachineScan, MissingKernel, PutOff, RemainderKind, ScannedUpdate, ScheduleSpec, State, UpdateObstacle,
+    LackedUpdate, MachineScan, MissingKernel, PutOff, RemainderKind, ScannedUpdate, Schedule, State, UpdateObstacle,
 };
 
 use super::agent::MAX_DETAIL_BYTES;
@@ -29,9 +29,10 @@ const MAX_CAUSES: usize = 4;
 /// A machine whose scan has not ended has none.
 pub fn of_machines(
     state: &State,
-    spec: &ScheduleSpec,
+    schedule: &Schedule,
     answers: BTreeMap<NodeId, v1::Inventory>,
 ) -> impl Iterator<Item = (NodeId, MachineScan)> {
+    let spec = &schedule.spec;
     let is_excluded = spec.exclusion_test();
     // An upgrade takes all packages of its group or none.
     let withheld = state.groups().values().filter(|group| spec.excluded_package_of(state, group).is_some());
@@ -43,7 +44,14 @@ pub fn of_machines(
         Some(list) if list.is_scanning => None,
         Some(mut list) => {
             list.missing_kernel.take_if(|_| !state.has(Feature::KernelTrials));
-            Some((id, scan_of(list, &is_left_out)))
+            let waits = |row: &v1::PackageUpdate| {
+                let offer = state
+                    .nodes()
+                    .get(&id)
+                    .and_then(|node| schedule.offer_on(node, &row.name, row.group.parse().ok().as_ref()));
+                row.status == "pending" && offer.is_some_and(|offer| offer.wait.is_some())
+            };
+            Some((id, scan_of(list, &is_left_out, &waits)))
         }
         None => Some((id, failed(&answer.problem))),
     };
@@ -53,7 +61,7 @@ pub fn of_machines(
 }
 
 /// The name, and that without the architecture of a foreign package.
-fn names_of(name: &str) -> [&str; 2] {
+pub fn names_of(name: &str) -> [&str; 2] {
     let of_rpm = || [".i686", ".i386", ".s390", ".ppc"].iter().find_map(|suffix| name.strip_suffix(suffix));
     [name, name.split_once(':').map(|(short, _)| short).or_else(of_rpm).unwrap_or(name)]
 }
@@ -62,7 +70,12 @@ fn failed(problem: &str) -> MachineScan {
     MachineScan { problem: Some(masked(problem, MAX_DETAIL_BYTES, Keep::Begin)), ..MachineScan::default() }
 }
 
-fn scan_of(list: v1::UpdateList, is_excluded: &dyn Fn(&v1::PackageUpdate) -> bool) -> MachineScan {
+/// `waits` says whether an update waits for staging.
+fn scan_of(
+    mut list: v1::UpdateList,
+    is_excluded: &dyn Fn(&v1::PackageUpdate) -> bool,
+    waits: &dyn Fn(&v1::PackageUpdate) -> bool,
+) -> MachineScan {
     if list.more_packages > 0 {
         return failed("it has more updates than an answer can name");
     }
@@ -71,7 +84,7 @@ fn scan_of(list: v1::UpdateList, is_excluded: &dyn Fn(&v1::PackageUpdate) -> boo
     let mut causes = BTreeSet::new();
     let mut updates: Vec<ScannedUpdate> = Vec::new();
     let is_lacked = |row: &v1::PackageUpdate| match row.status.as_str() {
-        "pending" | "held" | "blocked" if !is_excluded(row) => row.class != "other",
+        "pending" | "held" | "blocked" if !is_excluded(row) => row.class != "other" || waits(row),
         "pending" | "held" | "blocked" | "phased" => row.class == "security",
         _ => false,
     };
@@ -82,12 +95,15 @@ fn scan_of(list: v1::UpdateList, is_excluded: &dyn Fn(&v1::PackageUpdate) -> boo
         risk.packages.retain(|name| !excluded.contains(name));
         (risk.reboot || !risk.units.is_empty() || !risk.packages.is_empty()).then_some(risk)
     };
+    // If the list is cut, the updates that nothing explains must stay.
+    list.packages.stable_sort_by_key(waits);
     for row in list.packages.into_iter().filter(is_lacked) {
         let is_excluded = is_excluded(&row);
         let cause = text(row.obstacle);
         let is_blocked = row.status == "blocked" || cause.is_some();
         let obstacle = match row.group.parse::<GroupName>() {
             _ if is_excluded => Some(UpdateObstacle::Excluded),
+            group if row.class == "other" => Some(UpdateObstacle::Staging(group.ok())),
             _ if row.status == "phased" => Some(UpdateObstacle::Phased),
             _ if row.status == "held" => Some(UpdateObstacle::Held),
             Ok(group) => Some(UpdateObstacle::Adopted(group)),

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use rollcall_ident::{Millis, Revision, StableSort as _, UserName, WallTime};
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    GroupPart, MachineResult, Node, Occurrence, OccurrenceOutcome, OccurrenceResult, PatchJob, PatchRules,
-    RolloutStatus, Schedule, ScheduleSpec, SharedRemainder, State, machine_results, machines_worst_first,
+    Follow, GroupPart, LeftReason, MachineResult, Node, Occurrence, OccurrenceOutcome, OccurrenceResult, PatchJob,
+    PatchRules, RolloutStatus, Schedule, ScheduleSpec, SharedRemainder, State, machine_results, machines_worst_first,
     schedule_effects,
 };
 
@@ -18,6 +18,9 @@ use super::window::{calendar, window};
 use super::{FieldError, selector};
 
 const DEFAULT_OVERDUE_AFTER: Millis = Millis::from_secs(14 * 24 * 3_600);
+
+/// Less than a day, so that the next night takes what staging has got in its own.
+const DEFAULT_MIN_AGE: Millis = Millis::from_secs(20 * 3_600);
 
 /// BOUND: the machines that a preview names.
 const MAX_MACHINES: usize = 1_000;
@@ -35,8 +38,17 @@ const MAX_EARLIER_NAMES: usize = 8;
 /// # Errors
 /// Names the first invalid field. `apply` validates the window as a whole.
 pub fn parse_spec(spec: Option<v1::ScheduleSpec>) -> Result<ScheduleSpec, FieldError> {
-    let v1::ScheduleSpec { window: given, nodes, labels, patch, parallel, overdue_after_ms, exclusive } =
-        spec.ok_or_else(|| missing("spec"))?;
+    let v1::ScheduleSpec {
+        window: given,
+        nodes,
+        labels,
+        patch,
+        parallel,
+        overdue_after_ms,
+        exclusive,
+        follow,
+        min_age_ms,
+    } = spec.ok_or_else(|| missing("spec"))?;
     let default_rules = PatchRules { removes_old_kernels: true, ..PatchRules::default() };
     let patch = patch.map_or(Ok(PatchJob { rules: default_rules, ..PatchJob::default() }), parse_patch_job)?;
     if !patch.rules.packages.is_empty() {
@@ -45,7 +57,12 @@ pub fn parse_spec(spec: Option<v1::ScheduleSpec>) -> Result<ScheduleSpec, FieldE
     if !patch.sets.is_empty() {
         return Err(FieldError::new("patch.sets", "must be empty, because each night chooses its versions"));
     }
+    let staging = super::optional("follow", &follow)?;
+    if staging.is_none() && min_age_ms.is_some() {
+        return Err(FieldError::new("min_age_ms", "needs `follow`"));
+    }
     Ok(ScheduleSpec {
+        follows: staging.map(|staging| Follow { staging, min_age: min_age_ms.map_or(DEFAULT_MIN_AGE, Millis) }),
         window: window(given.ok_or_else(|| missing("window"))?)?,
         selector: selector(&nodes, &labels)?,
         patch,
@@ -119,7 +136,7 @@ pub fn preview(state: &State, name: &UserName, now: WallTime, revision: Revision
 
 /// What a person has set.
 pub fn spec(
-    ScheduleSpec { window, selector, patch, parallel, overdue_after, is_exclusive }: &ScheduleSpec,
+    ScheduleSpec { window, selector, patch, parallel, overdue_after, is_exclusive, follows }: &ScheduleSpec,
 ) -> v1::ScheduleSpec {
     let timeout_ms = patch.timeout.map_or(0, |timeout| timeout.0);
     v1::ScheduleSpec {
@@ -130,6 +147,8 @@ pub fn spec(
         parallel: *parallel,
         overdue_after_ms: overdue_after.0,
         exclusive: *is_exclusive,
+        follow: follows.as_ref().map(|follow| follow.staging.to_string()).unwrap_or_default(),
+        min_age_ms: follows.as_ref().map(|follow| follow.min_age.0),
     }
 }
 
@@ -194,6 +213,7 @@ fn remainder(
         needs_person: remainder.needs_person,
         is_new: remainder.is_new,
         since: Some(timestamp(remainder.since)),
+        until: if let LeftReason::Staging(wait) = &remainder.reason { wait.until.map(timestamp) } else { None },
     }
 }
 
@@ -216,6 +236,7 @@ fn ended(result: &OccurrenceResult, is_latest: bool) -> v1::Occurrence {
         needs_person: result.needs_person,
         lacking_count: result.remainders.lacking_count,
         put_off_count: result.remainders.put_off_count,
+        waiting_count: result.remainders.waiting_count,
         unknown_count: result.remainders.unknown_count,
         remainders: result.remainders.listed.iter().map(|shared| remainder(shared, is_latest)).collect(),
         taken_back: Vec::from_iter(result.taken_back.iter().map(|machine| v1::TakenBackMachine {

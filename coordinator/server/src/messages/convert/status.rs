@@ -173,6 +173,10 @@ fn schedule_code(rejection: &ScheduleRejection) -> Code {
         ScheduleRejection::TooManySchedules
         | ScheduleRejection::OccurrenceRunning(_)
         | ScheduleRejection::ScheduleHalted(_)
+        | ScheduleRejection::FollowCycle(_)
+        | ScheduleRejection::FollowerEmptied { .. }
+        | ScheduleRejection::ScheduleFollowed { .. }
+        | ScheduleRejection::FollowerTooOld(_)
         | ScheduleRejection::UpgradeNeedsPerson(_) => Code::FailedPrecondition,
         ScheduleRejection::OccurrenceChanged => Code::Aborted,
     }

@@ -43,7 +43,7 @@ impl Planner {
     pub async fn plan(&self, rules: &PatchRules, sets: &[VersionSet]) -> Result<PatchPlan, String> {
         let put_off = self.find_put_off(rules, "").await?;
         let (restricted, wish) = self.restricted_wish(rules, &put_off).await?;
-        let wish = PatchWish { versions: (!sets.is_empty()).then(|| own_versions(sets)), ..wish };
+        let wish = PatchWish { versions: (!sets.is_empty() || wish.lists_all).then(|| own_versions(sets)), ..wish };
         let patch = ask(Question::PlanPatch(self.folders.clone(), wish), QUESTION_LIMIT).await?;
         let mut plan = self.describe(&patch, &restricted, BTreeSet::new()).await?;
         if !plan.reboot.is_empty() {
@@ -147,6 +147,8 @@ impl Planner {
             removes_old_kernels: rules.removes_old_kernels,
             skips_dead_sources: rules.keep_going.is_some(),
             takes_unlisted: rules.keep_going.as_ref().is_some_and(|terms| terms.takes_unlisted),
+            lists_all: rules.keep_going.as_ref().is_some_and(|terms| terms.lists_all),
+            keeps_lists: rules.keep_going.as_ref().is_some_and(|terms| terms.keeps_lists),
             suspects: rules.suspects.iter().cloned().map(|(name, version)| Pin { name, version }).collect(),
             rollback: rules.rollback.as_ref().map(|rollback| RollbackWish {
                 patch: rollback.patch.to_string(),

@@ -22,6 +22,7 @@ const PATIENCE: Duration = Duration::from_secs(6);
 
 /// BOUND: these let the answer fit into one message.
 const MAX_PACKAGES: usize = 5_000;
+const MAX_INSTALLED: usize = 10_000;
 pub(super) const MAX_UNITS: usize = 20;
 
 /// Follows the agent's looks.
@@ -60,6 +61,9 @@ impl Looks {
         let mut list = select(pending, query)?;
         for row in list.packages.iter_mut().chain(&mut list.without_update) {
             row.group = owner_of(pending, &groups, &row.name).cloned().unwrap_or_default();
+            if query.is_current {
+                row.newer_versions = pending.newer_versions.get(&row.name).cloned().unwrap_or_default();
+            }
             let obstacle = context.obstacles.get(&row.name).filter(|obstacle| obstacle.version == row.offered);
             row.obstacle = obstacle.map(|obstacle| mask_secrets(&obstacle.cause).to_string()).unwrap_or_default();
         }
@@ -68,6 +72,11 @@ impl Looks {
             list.put_off = put_off.still_due(pending, self.node.boot_id);
             list.interrupted_jobs = put_off.interrupted_jobs(self.node.boot_id);
             list.missing_kernel = pending.unbooted_kernel.clone().map(|kernel| self.missing(kernel));
+        }
+        if let Some(asked) = &query.installed {
+            // Whoever asks relies on this machine being well.
+            self.node.losses_changed.notify_one();
+            list.installed = installed_versions(pending, asked)?;
         }
         list.counts = Some(rollcall_wire::pending_updates(summarize(found, &groups)));
         list.follows_installation = pending.basis.installation.unwrap_or_default();
@@ -106,6 +115,19 @@ impl Looks {
             let _ = self.latest.changed().await;
         }
     }
+}
+
+fn installed_versions(pending: &Pending, query: &v1::InstalledQuery) -> Result<Vec<v1::InstalledVersion>, String> {
+    if pending.versions.len() > MAX_INSTALLED {
+        return Err(format!("it has more than {MAX_INSTALLED} packages"));
+    }
+    let unused = pending.unused_versions.packages(&query.no_restart).map_err(|error| error.to_string())?;
+    let row = |(name, version): (&String, &String)| v1::InstalledVersion {
+        name: name.clone(),
+        version: version.clone(),
+        in_use: !unused.contains(name),
+    };
+    Ok(pending.versions.iter().map(row).collect())
 }
 
 fn select(pending: &Pending, query: &v1::UpdatesQuery) -> Result<v1::UpdateList, String> {

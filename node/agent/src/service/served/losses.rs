@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rollcall_ident::{Accepted, Feature, RolloutId};
-use rollcall_packages::CheckTime;
+use rollcall_packages::{CheckTime, Folders};
 use rollcall_steps::{Loss, Report, ReportReply};
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ use super::folders::{MAX_KEPT, root_of};
 use super::record::{Served, file_in};
 use super::{MachineCheck, discard_note, folders_of_command};
 use crate::context::node::NodeContext;
-use crate::host::disk::{create_dir, read_optional, write_private};
+use crate::host::disk::{create_dir, patch_records, read_optional, write_private};
 use crate::host::systemd::Bus;
 use crate::tools::unit_check::UnitsFailure;
 
@@ -185,7 +185,7 @@ async fn losses_of_locks(node: &Arc<NodeContext>) -> Vec<Loss> {
     }
     let loss_of = |LossOfLock { purpose, names, detail, .. }| {
         let detail = format!("after the lock for `{purpose}`: {detail}");
-        Loss { names: names.into_iter().collect(), detail, patch: None, is_lasting: true }
+        Loss { names: names.into_iter().collect(), detail, patch: None, is_lasting: true, packages: Vec::new() }
     };
     Watched::load(node).locks.into_iter().map(loss_of).collect()
 }
@@ -223,7 +223,9 @@ async fn failed_units(node: &NodeContext) -> Vec<Loss> {
         if state.has_failed() {
             let is_lasting = now.saturating_sub(Duration::from_micros(state.inactive_since_us)) >= LASTING_AFTER;
             let detail = format!("{unit} has failed");
-            losses.push(Loss { names: vec![unit], detail, patch: patch.parse().ok(), is_lasting });
+            let packages =
+                Vec::from_iter(Folders::for_patches(patch_records(&node.data_dir)).packages_used_by(&patch, &unit));
+            losses.push(Loss { names: vec![unit], detail, patch: patch.parse().ok(), is_lasting, packages });
         } else if hours_left == 0 {
             Watched::update(node, |watched| drop(watched.restarts.remove(&unit)));
         }

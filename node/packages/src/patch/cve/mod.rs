@@ -12,7 +12,7 @@ use rollcall_ident::{CveId, StableSort as _};
 use self::verdict::{Build, Offer, RunningKernel, judge};
 pub use self::verdict::{CveAnswer, Finding, Verdict};
 use super::kernels::Kernels;
-use super::pending::{UpdateStatus, replaced_packages, versions_to_name};
+use super::pending::{UpdateStatus, old_code, replaced_packages, versions_to_name};
 use crate::changelog::{Advisory, Changelog};
 use crate::error::{Error, Result};
 use crate::manager::{Installed, Manager, detect};
@@ -208,7 +208,7 @@ fn add_old_code(manager: &dyn Manager, installed: &Installed, builds: &mut [Buil
     let processes = Processes::scan()?;
     let replaced = processes.replaced_files(Some(manager))?;
     let mut orphans = Vec::new();
-    for update in replaced_packages(manager, installed, &processes.users_among(&replaced), &replaced)? {
+    for update in replaced_packages(installed, &old_code(manager, &processes.users_among(&replaced), &replaced)?) {
         match (builds.iter_mut().find(|build| build.packages.contains(&update.name)), update.status) {
             (Some(build), UpdateStatus::OldRunning(units)) => build.stale_units.extend(units),
             _ => orphans.push(update.name),

@@ -323,6 +323,10 @@ causes! {
     200 VersionsGone { versions: String } => "the machine no longer has {versions}, which the turn has installed";
     201 BrokenMemberFirst { node: NodeName } => "{node} gets the fix first, because an earlier upgrade has broken it";
 
+    // Staging
+    210 NotStaged { name: String, version: String } => "its plan has {name} {version}, which still waits for staging";
+    211 UnitFailedLater { unit: String } => "{unit} has failed after the patch";
+
     // The trial of a kernel
     220 KernelFellBack { release: String, failure: TrialFailure } => "it {failure} with kernel {release}, and has fallen back";
 }

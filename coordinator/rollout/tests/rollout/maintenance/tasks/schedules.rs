@@ -8,8 +8,8 @@ use proptest::sample::select;
 use proptest::test_runner::RngSeed;
 use rollcall_ident::{Millis, UserName};
 use rollcall_rollout::{
-    Applied, Command, PatchJob, PatchRules, PendingUpdates, Proposal, Report, ScheduleSpec, ScheduleVerb, Selector,
-    machine_results, machines_worst_first, schedule_effects, schedule_obstacles, schedule_warnings,
+    Applied, Command, Follow, PatchJob, PatchRules, PendingUpdates, Proposal, Report, ScheduleSpec, ScheduleVerb,
+    Selector, machine_results, machines_worst_first, schedule_effects, schedule_obstacles, schedule_warnings,
 };
 
 use super::super::fleet::Fleet;
@@ -23,7 +23,7 @@ use crate::support::{MIDNIGHT, World};
 
 const NIGHTLY: &str = "schedule set daily 03:00 3h";
 
-const OPTIONS: [&str; 5] = ["name=", "nodes=", "exclude=", "accept=", "unasked="];
+const OPTIONS: [&str; 7] = ["follow=", "min-age=", "name=", "nodes=", "exclude=", "accept=", "unasked="];
 
 pub const TIMES: &[&str] = &[
     "clock 1h",
@@ -73,6 +73,10 @@ pub fn perform(world: &mut World, words: &[&str]) -> Applied {
                 patch: PatchJob { rules, ..PatchJob::default() },
                 is_exclusive: words.contains(&"exclusive"),
                 parallel: 1,
+                follows: option("follow=").map(|staging| Follow {
+                    staging: staging.parse().unwrap(),
+                    min_age: option("min-age=").unwrap_or("20h").parse().unwrap(),
+                }),
                 overdue_after: "14d".parse().unwrap(),
             };
             world.propose(ScheduleVerb::Set(spec.into()).on(&name))

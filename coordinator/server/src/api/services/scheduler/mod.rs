@@ -3,7 +3,9 @@
 //!
 //! `apply` begins and ends occurrences, so a new leader has nothing to recover.
 
+mod offers;
 mod scans;
+mod staging;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -50,6 +52,10 @@ struct DuePart {
 /// ORDER: the patch's planner starts after those of the groups, and waits for their first tries.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum PartKind {
+    /// Lasts for as long as the schedule has a follower, and belongs to no occurrence.
+    Staging,
+    /// What a follower's occurrence may install. Its other parts wait for that.
+    Offers,
     /// The group, and since when it is due.
     Upgrade(GroupName, Revision),
     Patch,
@@ -85,8 +91,9 @@ impl Scheduler {
                 if planners.contains_key(&part) {
                     continue;
                 }
-                let earlier =
-                    planners.iter().filter(|(other, _)| part.kind == PartKind::Patch && other.name == part.name);
+                let earlier = planners.iter().filter(|(other, _)| {
+                    part.kind == PartKind::Patch && other.name == part.name && other.kind != PartKind::Staging
+                });
                 let earlier: Vec<CancellationToken> = earlier.map(|(_, planner)| planner.has_tried.clone()).collect();
                 let has_tried = CancellationToken::new();
                 let first_try = has_tried.clone().drop_guard();
@@ -121,7 +128,10 @@ impl Scheduler {
             let problem = for_the_log(&convert::for_people(&failure));
             let group = if let PartKind::Upgrade(group, _) = &kind { Some(group.clone()) } else { None };
             tracing::warn!(schedule = %name, group = group.as_ref().map(GroupName::as_str), problem, "can't go on yet");
-            if failure.code() != Code::Aborted && problem != logged_problem && kind != PartKind::Scans {
+            if failure.code() != Code::Aborted
+                && problem != logged_problem
+                && !matches!(kind, PartKind::Scans | PartKind::Staging)
+            {
                 logged_problem.clone_from(&problem);
                 let note = match group {
                     Some(group) => {
@@ -142,6 +152,8 @@ impl Scheduler {
         let DuePart { name, occurrence, kind } = part;
         let group = match kind {
             PartKind::Upgrade(group, _) => group,
+            PartKind::Staging => return self.watch_staging(consensus, name).await,
+            PartKind::Offers => return self.try_to_choose(consensus, name, *occurrence).await,
             PartKind::Patch => return self.try_to_patch(consensus, name, *occurrence).await,
             PartKind::Scans => return self.try_to_scan(consensus, name, *occurrence).await,
         };
@@ -156,16 +168,19 @@ impl Scheduler {
         let state = consensus.state().state;
         let Some(schedule) = state.schedules().get(name) else { return Ok(()) };
         // A machine whose package manager is locked plans again in the patch, so nobody waits for it here.
-        let (plans, survey) =
-            ask(&self.api, &self.sessions, &schedule.patch_with(&state, VersionSets::new()), None, false).await?;
+        let patch = schedule.patch_with(&state, VersionSets::new());
+        let (plans, survey) = ask(&self.api, &self.sessions, &patch, None, false).await?;
         let planned = plans.iter().filter(|machine| machine.patch.is_some());
         let planned_nodes: BTreeSet<NodeId> = planned.filter_map(|machine| machine.node_id.parse().ok()).collect();
         // Only a patch records a dead source.
         let has_dead_source = plans.iter().flat_map(|machine| &machine.patch).any(|plan| !plan.dead_sources.is_empty());
-        let proposal = if survey.busy_count() == 0 && !has_dead_source {
+        // The plans lack a follower's repairs, and only a patch records the agents that are too old to follow.
+        let needs_patch =
+            patch.job.staged().is_some_and(|staged| !staged.fixes.is_empty() || !survey.too_old.is_empty());
+        let proposal = if survey.busy_count() == 0 && !has_dead_source && !needs_patch {
             Proposal::internal(ScheduleVerb::NoteNoWork { occurrence, planned_nodes }.on(name))
         } else {
-            let versions = highest_versions(&survey)?;
+            let versions = if patch.job.staged().is_some() { VersionSets::new() } else { highest_versions(&survey)? };
             schedule.proposal_of_setter(name, ScheduleVerb::StartPatch { occurrence, versions, planned_nodes })
         };
         self.api.commit(proposal, Instant::now() + WRITE_TIMEOUT).await.map(drop)
@@ -175,10 +190,14 @@ impl Scheduler {
 fn due_parts(state: &State) -> BTreeSet<DuePart> {
     let mut due = BTreeSet::new();
     for (name, schedule) in state.schedules().iter() {
+        if schedule.as_staging.is_some() {
+            due.insert(DuePart { name: name.clone(), occurrence: Revision(0), kind: PartKind::Staging });
+        }
         let Some(running) = &schedule.running else { continue };
         let groups = schedule.unplanned_groups(state).map(|part| PartKind::Upgrade(part.group.clone(), part.due_since));
-        let patch = schedule.unplanned_occurrence(state).map(|_| PartKind::Patch);
-        let kinds = groups.chain(patch).chain(schedule.occurrence_to_scan().map(|_| PartKind::Scans));
+        let offers = schedule.undecided_occurrence(state).map(|_| PartKind::Offers);
+        let patch = schedule.unplanned_occurrence(state).filter(|_| !schedule.lacks_offers()).map(|_| PartKind::Patch);
+        let kinds = groups.chain(offers).chain(patch).chain(schedule.occurrence_to_scan().map(|_| PartKind::Scans));
         due.extend(kinds.map(|kind| DuePart { name: name.clone(), occurrence: running.revision, kind }));
     }
     due

@@ -35,9 +35,12 @@ impl Scheduler {
     ) -> Result<(), Status> {
         let state = consensus.state().state;
         let Some(schedule) = state.schedules().get(name) else { return Ok(()) };
+        // A follower's result names all updates that wait for staging.
+        let security = schedule.offers.values().all(|offer| offer.wait.is_none());
+        let query = v1::UpdatesQuery { security, ..v1::UpdatesQuery::default() };
         let answers =
-            self.await_scans(consensus, schedule.machines_to_scan(&state).map(|node| node.id).collect()).await?;
-        let mut batches = in_batches(scan::of_machines(&state, &schedule.spec, answers)).into_iter().peekable();
+            self.await_scans(consensus, query, schedule.machines_to_scan(&state).map(|node| node.id).collect()).await?;
+        let mut batches = in_batches(scan::of_machines(&state, schedule, answers)).into_iter().peekable();
         while let Some(scans) = batches.next() {
             let note = ScheduleVerb::NoteScans { occurrence, scans, is_last: batches.peek().is_none() };
             self.api.commit(Proposal::internal(note.on(name)), Instant::now() + WRITE_TIMEOUT).await?;
@@ -46,16 +49,17 @@ impl Scheduler {
     }
 
     /// The last answer of each machine.
-    async fn await_scans(
+    pub(super) async fn await_scans(
         &self,
         consensus: &Consensus,
+        query: v1::UpdatesQuery,
         mut awaited: Vec<NodeId>,
     ) -> Result<BTreeMap<NodeId, v1::Inventory>, Status> {
         let began_at = Instant::now();
         let mut answers = BTreeMap::new();
         let mut failure_counts: BTreeMap<NodeId, u32> = BTreeMap::new();
         loop {
-            for (id, answer) in self.ask_for_scans(&consensus.state().state, &awaited).await? {
+            for (id, answer) in self.ask_for_scans(&consensus.state().state, &query, &awaited).await? {
                 *failure_counts.entry(id).or_default() += u32::from(answer.updates.is_none());
                 answers.insert(id, answer);
             }
@@ -75,10 +79,24 @@ impl Scheduler {
         }
     }
 
-    async fn ask_for_scans(&self, state: &State, nodes: &[NodeId]) -> Result<Vec<(NodeId, v1::Inventory)>, Status> {
-        let updates = Some(v1::UpdatesQuery { security: true, is_current: true, ..v1::UpdatesQuery::default() });
-        let query = Some(v1::InventoryQuery { updates, ..v1::InventoryQuery::default() });
-        let request = v1::InspectRequest { query, ..v1::InspectRequest::default() };
+    async fn ask_for_scans(
+        &self,
+        state: &State,
+        query: &v1::UpdatesQuery,
+        nodes: &[NodeId],
+    ) -> Result<Vec<(NodeId, v1::Inventory)>, Status> {
+        let updates = Some(v1::UpdatesQuery { is_current: true, ..query.clone() });
+        self.ask_machines(state, v1::InventoryQuery { updates, ..v1::InventoryQuery::default() }, nodes).await
+    }
+
+    /// One answer for each machine.
+    pub(super) async fn ask_machines(
+        &self,
+        state: &State,
+        query: v1::InventoryQuery,
+        nodes: &[NodeId],
+    ) -> Result<Vec<(NodeId, v1::Inventory)>, Status> {
+        let request = v1::InspectRequest { query: Some(query), ..v1::InspectRequest::default() };
         let nodes = nodes.iter().filter_map(|id| state.nodes().get(id)).collect();
         let answers: Vec<v1::InspectResponse> =
             inspection::ask(&self.api, &self.sessions, state, request, None, nodes)?.try_collect().await?;

@@ -14,6 +14,7 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 
+use super::staged_offers::StagedOffers;
 use crate::api::calls::{Api, Caller};
 use crate::api::services::inspection;
 use crate::api::services::rollout::listed;
@@ -32,6 +33,8 @@ pub(super) struct Host {
     /// A start has no stream on which it could name a lock's holder, so it fails instead.
     pub awaits_locks: bool,
     pub progress: UnboundedSender<Kind>,
+    /// Present for a schedule that follows another.
+    pub staged: Option<StagedOffers>,
     pub _slot: OwnedSemaphorePermit,
 }
 
@@ -129,13 +132,16 @@ impl Cluster for Host {
     }
 
     async fn inspect(&self, query: v1::InventoryQuery) -> Result<Vec<Inspected>, PlanError> {
-        let request = v1::InspectRequest { query: Some(query), ..v1::InspectRequest::default() };
+        let request = v1::InspectRequest { query: Some(query.clone()), ..v1::InspectRequest::default() };
         let began_at = Instant::now();
         let mut wait = LockWait::default();
         loop {
             let answers =
                 inspection::start(&self.api, &self.sessions, &self.caller, &self.view()?.state, request.clone())?;
-            let answers: Vec<v1::InspectResponse> = answers.try_collect().await?;
+            let mut answers: Vec<v1::InspectResponse> = answers.try_collect().await?;
+            if let Some(staged) = &self.staged {
+                staged.restrict(&self.view()?.state, &query, &mut answers);
+            }
             if !(self.awaits_locks && wait.goes_on(&answers, began_at.elapsed(), |text| self.note(text))) {
                 return Ok(Inspected::all_of(answers, self));
             }

@@ -7,6 +7,7 @@ mod host;
 mod plan;
 mod plan_id;
 pub(super) mod scheduled;
+mod staged_offers;
 mod staging;
 
 use std::time::Duration;
@@ -117,6 +118,7 @@ impl Services {
         // BOUND: a plan has a few notes for each member.
         let (progress, receiver) = unbounded_channel();
         let host = Host {
+            staged: None,
             api: self.api.clone(),
             consensus: self.api.consensus()?,
             sessions: self.sessions.clone(),

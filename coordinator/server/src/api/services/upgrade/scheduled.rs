@@ -20,6 +20,7 @@ use tonic::{Code, Status};
 
 use super::host::{Host, PlanError};
 use super::plan::{self, Planned, Ready};
+use super::staged_offers::StagedOffers;
 use crate::api::calls::{Api, Caller};
 use crate::api::services::upload::{RECORD_TIMEOUT, confirm_copies};
 use crate::duties::sessions::Sessions;
@@ -46,7 +47,11 @@ enum Finding {
 impl ScheduledUpgrade<'_> {
     /// Starts the upgrade, or records why there is none. After an error, another try may succeed.
     pub async fn decide(&self, api: &Api, sessions: &Sessions, slot: OwnedSemaphorePermit) -> Result<(), Status> {
+        // Only the repair of a broken member skips staging. The gates keep its version from the other members.
+        let is_staged = self.state.groups().get(self.group).is_some_and(|group| self.schedule.spec.stages(group))
+            && self.state.upgrade_awaiting_fix(self.group).is_none();
         let host = Host {
+            staged: is_staged.then(|| StagedOffers::new(self.schedule, self.group)),
             api: api.clone(),
             consensus: api.consensus()?,
             sessions: sessions.clone(),
@@ -79,7 +84,15 @@ impl ScheduledUpgrade<'_> {
     }
 
     async fn find(&self, host: &Host, only_catches_up: bool) -> Result<Finding, Status> {
-        let error = match self.plan(host, only_catches_up).await {
+        let planned = self.plan(host, only_catches_up).await;
+        let error = match planned {
+            // The members may differ only in what they are offered, and that is hidden.
+            Ok(Finding::NoUpgrade(GroupOutcome::UpToDate, _))
+            | Err(PlanError::Refused(Refusal::NoCommonVersion { .. } | Refusal::MayBeBehind { .. }))
+                if let Some(wait) = host.staged.as_ref().and_then(StagedOffers::wait) =>
+            {
+                return Ok(Finding::NoUpgrade(GroupOutcome::Waiting, wait));
+            }
             Ok(finding) => return Ok(finding),
             Err(PlanError::Refused(Refusal::NothingToTake(why))) => {
                 return Ok(Finding::NoUpgrade(GroupOutcome::Waiting, why));
@@ -145,8 +158,14 @@ impl ScheduledUpgrade<'_> {
         let related_groups = self.state.trusted_groups_with_same_system_package(&self.state.groups()[self.group]);
         let paused = self.state.upgrade_awaiting_fix(self.group);
         let replaced_rollout = paused.map(|paused| paused.id.to_string());
-        let intent =
-            Intent { is_scheduled: true, only_catches_up, related_groups, replaced_rollout, ..Intent::default() };
+        let intent = Intent {
+            is_scheduled: true,
+            waives_age_after: Some(self.schedule.spec.waives_age_after()),
+            only_catches_up,
+            related_groups,
+            replaced_rollout,
+            ..Intent::default()
+        };
         let lists = if only_catches_up { Lists::Present } else { Lists::Refreshed };
         let Planned { plan, ready } =
             plan::make(host, self.group, &intent, lists, host.caller.wall_time()).boxed().await?;
@@ -166,7 +185,12 @@ impl ScheduledUpgrade<'_> {
                 _ => Err(Status::aborted("another rollout has started").into()),
             };
         };
-        if let Some((node, cause)) = self.objection_to(&plan, &host.view()?.state)? {
+        if let Some((node, cause)) = self.objection_to(&plan, host)? {
+            if matches!(cause, Cause::NotStaged { .. }) {
+                let note = ScheduleVerb::NoteDependents { occurrence: self.occurrence, group: self.group.clone() };
+                host.api.commit(Proposal::internal(note.on(self.name)), Instant::now() + RECORD_TIMEOUT).await?;
+                return no_upgrade(GroupOutcome::Waiting, &format!("on {node}, {}", Reason::from(cause)));
+            }
             let is_chosen = matches!(cause, Cause::PackageHeld { .. } | Cause::PackageExcluded { .. });
             let outcome = if is_chosen { GroupOutcome::Withheld } else { GroupOutcome::Left };
             return no_upgrade(outcome, &format!("on {node}, {}", Reason::from(cause)));
@@ -205,13 +229,19 @@ impl ScheduledUpgrade<'_> {
         Ok(None)
     }
 
-    fn objection_to(&self, plan: &v1::UpgradePlan, state: &State) -> Result<Option<(NodeName, Cause)>, Status> {
+    fn objection_to(&self, plan: &v1::UpgradePlan, host: &Host) -> Result<Option<(NodeName, Cause)>, Status> {
+        let state = &host.view()?.state;
         let Some(group) = state.groups().get(self.group) else { return Ok(None) };
         for shared in &plan.package_plans {
             let packages = convert::package_plan(shared.plan.clone().unwrap_or_default())?;
             let mut nodes = shared.nodes.iter().filter_map(|name| state.node_named(&name.parse().ok()?));
             let objection = nodes.find_map(|node| {
-                Some((node.name.clone(), self.schedule.spec.objection_to(state, group, node, &packages)?))
+                let unstaged =
+                    || host.staged.as_ref().and(self.schedule.objection_of_staging(state, (group, node), &packages));
+                Some((
+                    node.name.clone(),
+                    self.schedule.spec.objection_to(state, group, node, &packages).or_else(unstaged)?,
+                ))
             });
             if objection.is_some() {
                 return Ok(objection);
@@ -234,7 +264,7 @@ impl ScheduledUpgrade<'_> {
         let planned = PlannedUpgrade {
             occurrence: self.occurrence,
             upgrade: ready.upgrade,
-            versions: for_the_log(&plan.summary),
+            versions: for_the_log(&plan.summary) + host.staged.as_ref().map_or("", StagedOffers::remark),
             unplanned_nodes: unplanned.map(|(node, _)| node.id).collect(),
             verdict,
         };

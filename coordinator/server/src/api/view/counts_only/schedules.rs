@@ -3,7 +3,7 @@
 use rollcall_page::meaning;
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    LeftReason, OccurrenceOutcome, OccurrenceResult, Remainder, RemainderKind, SharedRemainder, State,
+    LeftReason, OccurrenceOutcome, OccurrenceResult, Remainder, RemainderKind, SharedRemainder, State, WaitCause,
 };
 
 use super::rollouts::installs;
@@ -43,7 +43,7 @@ fn spec(whole: v1::ScheduleSpec) -> v1::ScheduleSpec {
     let rules = rules.map(|rules| keep! { rules => PatchRules { security, reboot, on_failure } });
     v1::ScheduleSpec {
         patch: Some(v1::PatchJob { rules, ..Default::default() }),
-        ..keep! { whole => ScheduleSpec { window, nodes, labels, parallel, exclusive } }
+        ..keep! { whole => ScheduleSpec { window, nodes, labels, parallel, exclusive, follow, min_age_ms } }
     }
 }
 
@@ -94,8 +94,13 @@ fn remainder(remainder: &Remainder) -> String {
         RemainderKind::UnmarkedUpdates => {
             format!("updates that may be security updates are pending ({update_count}), because {cause}")
         }
+        RemainderKind::AwaitedUpdates | RemainderKind::PutOff if update_count > 0 => {
+            format!("updates are pending ({update_count}), because {cause}")
+        }
         RemainderKind::Unknown => format!("it is unknown what it lacks, because {cause}"),
-        RemainderKind::PutOff | RemainderKind::Unfinished | RemainderKind::Remark => cause,
+        RemainderKind::AwaitedUpdates | RemainderKind::PutOff | RemainderKind::Unfinished | RemainderKind::Remark => {
+            cause
+        }
     }
 }
 
@@ -117,7 +122,12 @@ fn cause(reason: &LeftReason) -> String {
         | LeftReason::NoScan(None)
         | LeftReason::NoSecuritySource
         | LeftReason::Excluded
+        | LeftReason::LeftToFollower { .. }
         | LeftReason::Phased => reason.to_string(),
+        LeftReason::Staging(wait) if matches!(wait.cause, WaitCause::Trouble(_)) => {
+            format!("{} is not well", wait.staging)
+        }
+        LeftReason::Staging(wait) => wait.to_string(),
         LeftReason::NotUpgraded { group, .. } => format!("it lacks the upgrade of {group}"),
         LeftReason::LeftForLater(_) => "it could not take its turn".to_owned(),
         LeftReason::Blocked(_) => "they can't be installed".to_owned(),
