@@ -9,6 +9,7 @@
     . nights/noises.sh
 }
 
+SCHEDULE=nightly
 # BOUND: one wait can span a night's work on a slow host.
 EVENTUALLY_SECONDS=900
 # A night with lasting noise ends when no machine has been at work in this many looks, which are at least a second apart.
@@ -66,7 +67,7 @@ make_noise() {
 
 # Fails until this night's occurrence has begun.
 occurrence() {
-    view schedule list nightly | jq -e ".items[0].occurrences[] | select(.opens_at[:19] + \"Z\" | fromdate == $(time_of $night 03:00))"
+    view schedule list $SCHEDULE | jq -e ".items[0].occurrences[] | select(.opens_at[:19] + \"Z\" | fromdate == $(time_of $night 03:00))"
 }
 
 # The night's patch and upgrade.

@@ -9,20 +9,22 @@ NEWCOMER="m4"
 # All machines begin with the same packages, so they share one twin. It also has the CLI, and an agent that accepts no work.
 TWIN=m9
 MACHINES="$MEMBERS $NEWCOMER $TWIN"
+WORKSTATION=$TWIN
 MANAGER=apt
 ZONE=Europe/Berlin
 # The packages of the source that has the security updates.
 SECURITY_LIST=$SITE/apt/test-security/Packages
+SECURITY_PACKAGES='libstore|kernel|redis-.*'
 FAKED_CLOCK="LD_PRELOAD=/mnt/libfaketimeMT.so.1 FAKETIME_TIMESTAMP_FILE=/mnt/clock FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME_CACHE_DURATION=1 NO_FAKE_STAT=1"
 
 # A person's command.
 rollcall() {
-    on $TWIN env $FAKED_CLOCK ROLLCALL_TIMEOUT=5m rollcall "$@"
+    on $WORKSTATION env $FAKED_CLOCK ROLLCALL_TIMEOUT=5m rollcall "$@"
 }
 
 # view ARGUMENT…: the test's own reads, with a key that can change nothing.
 view() {
-    on $TWIN env ROLLCALL_KEY=./viewer.key ROLLCALL_TIMEOUT=5m rollcall "$@" -o json
+    on $WORKSTATION env ROLLCALL_KEY=./viewer.key ROLLCALL_TIMEOUT=5m rollcall "$@" -o json
 }
 
 # time_of NIGHT HH:MM[:SS]: in seconds since 1970. The nights are in the past, so the machines' real clocks accept the certificates.
@@ -66,8 +68,12 @@ publish_update() {
             ;;
         *) echo "there is no update $1" >&2 && return 1 ;;
     esac
+    mark_security_updates
+}
+
+mark_security_updates() {
     mkdir -p "${SECURITY_LIST%/*}"
-    sed -nE '/^Package: (libstore|kernel|redis-.*)$/,/^$/p' "$SITE/apt/Packages" >"$SECURITY_LIST"
+    sed -nE "/^Package: ($SECURITY_PACKAGES)\$/,/^\$/p" "$SITE/apt/Packages" >"$SECURITY_LIST"
 }
 
 install_machines() {
@@ -112,11 +118,22 @@ start_redis() (
     on_sentinels sentinel set main down-after-milliseconds 30000
 )
 
-start_peers_and_agents() {
+# fake_clock_of PEER…
+fake_clock_of() {
     local machine
     date -ud '40 days ago' +%F >"$SITE/first-day"
     set_clock 0 12:00
-    for machine in $MEMBERS; do extend_unit $machine rollcall-coordinator clock "Environment=$FAKED_CLOCK"; done
+    for machine; do extend_unit $machine rollcall-coordinator clock "Environment=$FAKED_CLOCK"; done
+}
+
+start_inbox() {
+    setsid -f python3 nights/inbox.py 10.0.0.254 9099 >"$SITE/messages" 2>"$SITE/receiver.log"
+    echo http://10.0.0.254:9099/ | rollcall notify add chat
+}
+
+start_peers_and_agents() {
+    local machine
+    fake_clock_of $MEMBERS
     on_each "$MEMBERS" sh -ec 'apt-get install -qy ./rollcall-*.deb
         sed -i "1i heartbeat_interval = \"1s\"" /etc/rollcall/coordinator.toml; systemctl restart rollcall-coordinator'
     on_each "$NEWCOMER $TWIN" sh -c 'apt-get install -qy ./rollcall-node_*.deb ./rollcall_*.deb'
@@ -137,9 +154,8 @@ start_fleet() {
     start_peers_and_agents
     rollcall adopt redis --nodes "${MEMBERS// /,}" --pack redis-sentinel --yes
     printf '%s\n' '[group]' 'name = "redis.default"' '[policy]' 'min_healthy_time = "1s"' | rollcall group apply -f -
-    setsid -f python3 nights/inbox.py 10.0.0.254 9099 >"$SITE/messages" 2>"$SITE/receiver.log"
     setsid -f python3 nights/writer.py ${MEMBERS//m/10.0.0.} >"$SITE/acknowledged" 2>"$SITE/writer.log"
-    echo http://10.0.0.254:9099/ | rollcall notify add chat
+    start_inbox
     echo $MEMBERS >"$SITE/fleet"
 }
 

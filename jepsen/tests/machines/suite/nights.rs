@@ -35,3 +35,12 @@ fn schedule_takes_five_kinds_of_bad_update_back_in_thirty_nights() {
     let machines = machines_offering(&[&fleet[..], &services].concat());
     println!("{}", machines.run(&format!(". nights/bad-updates.sh; run_bad_nights {nights}")));
 }
+
+/// `NIGHTS` replaces the test's episodes.
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn production_follows_a_canary_for_thirty_nights() {
+    let episodes = env::var("NIGHTS").unwrap_or_default();
+    let machines = machines_offering(&["libfaketime"]);
+    println!("{}", machines.run(&format!(". nights/canary.sh; run_canary_nights {episodes}")));
+}
