@@ -76,6 +76,7 @@ update_that_cannot_be_read_and_a_failed_refresh_are_never_safe() {
 
 further_fix_is_lacking_also_if_it_is_held() {
     ship_crypto 3 "3 The fix of CVE-2031-1234 was incomplete" "2 Fix cve-2031-1234: an overflow" "1 Fix CVE-2031-12345"
+    [ "$MANAGER" = apt ] || add_download_plugin
     if [ "$MANAGER" = apt ]; then on m1 apt-mark hold crypto $tools; else echo exclude=crypto >>"$SITE/m1/etc/dnf/dnf.conf"; fi
     answers 1 "lacking $source $two $(full_version 3) m1*incomplete" updates CVE-2031-1234 --refresh
     answers 1 "held on the machine*not updated: crypto" patch $source --yes
@@ -107,6 +108,14 @@ patch_leaves_an_adopted_package_to_its_group() {
     answers 0 "fixed shop" updates CVE-2031-5555
     answers 0 "nothing to patch" patch shop --yes
     answers 0 "shop.default,shop,$one,$two,succeeded,2*Z,?*,?*," updates --installed -o csv
+}
+
+# Without it, dnf 4 downloads only what it can install. The package's other plugins lack their configs on Debian.
+add_download_plugin() {
+    [ ! -e "$SITE/m1/usr/bin/dnf5" ] || return 0
+    free_localtime m1
+    on m1 apt -qqy --no-install-recommends install dnf-plugins-core &>/dev/null
+    on m1 find /usr/lib/python3/dist-packages/dnf-plugins -name '*.py' ! -name download.py -delete
 }
 
 # ship_kernel NUMBER RELEASE ENTRY…: as in Debian, apt gets a new package through another that has no changelog.

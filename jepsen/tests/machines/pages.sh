@@ -252,6 +252,7 @@ units_on_replaced_libraries() {
 # Only Redis is left to upgrade, only the listed units use a replaced library, and no machine has rebooted.
 expect_patched() {
     local machine unit plan
+    expect '*old_running*openssl*systemd-logind.service*--reboot always*' eval 'rollcall updates CVE-2026-1234 2>&1 || true'
     for machine in $ALL; do
         expect '*+1' installed_version "$machine" libssl3t64
         expect $'redis-server\nredis-tools' eval "on $machine apt-get -s dist-upgrade | awk '/^Inst/ { print \$2 }' | sort"

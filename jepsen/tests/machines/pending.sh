@@ -33,9 +33,11 @@ declare_security_update() {
         printf 'Label: Debian-Security\nDate: %s\nSHA256:\n %s %s Packages\n' "$(date -Ru)" \
             "$(sha256sum <"$list" | cut -d ' ' -f 1)" "$(stat -c %s "$list")" >"${list%/*}/Release"
     else
+        local reference=''
+        [ -z "${3:-}" ] || reference="<reference type='cve' id='$3' href='https://example.org/$3' title='$3'/>"
         cat >"$SITE/shared/updateinfo.xml" <<END
 <updates><update type="security" status="final"><id>TEST-1</id><title>A fix</title>
-<references>${3:+<reference type="cve" id="$3" href="https://example.org/$3" title="$3"/>}</references><pkglist><collection>
+<references>$reference</references><pkglist><collection>
 <package name="$1" epoch="0" version="$2" release="1" arch="noarch"><filename>$1-$2-1.noarch.rpm</filename></package>
 </collection></pkglist></update></updates>
 END

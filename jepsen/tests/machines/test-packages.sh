@@ -98,7 +98,7 @@ install_shipped() {
 # use_dnf "MACHINE…": the machines then have the dnf that their source offers in place of apt.
 use_dnf() {
     local machine packages
-    mapfile -t packages < <(sed -nE 's/^Package: (dnf5?|dnf-plugins-core|gnupg)$/\1/p' "$SITE/apt/Packages")
+    mapfile -t packages < <(sed -nE 's/^Package: (dnf5?|gnupg)$/\1/p' "$SITE/apt/Packages")
     install_from_debian "$1" "${packages[@]}" rpm createrepo-c
     for machine in $1; do
         if [ -e "$SITE/$machine/usr/bin/dnf5" ]; then

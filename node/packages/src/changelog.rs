@@ -49,8 +49,10 @@ pub struct Changelog {
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Mention {
     line: String,
-    /// Its place in `versions`. The lines of upstream's changelog and of rpm's have none.
+    /// Its place in `versions`.
     entry: Option<usize>,
+    /// It is in the changelog that Debian ships beside its own.
+    is_upstream: bool,
 }
 
 impl Changelog {
@@ -58,12 +60,13 @@ impl Changelog {
     pub fn read(&mut self, id: &CveId, text: &str) {
         let has_entries =
             self.versions.is_empty() && text.trim_start().lines().next().and_then(version_in_header).is_some();
+        let is_upstream = !self.versions.is_empty();
         for line in text.lines() {
             if let Some(version) = version_in_header(line).filter(|_| has_entries) {
                 self.versions.push(version.to_owned());
             } else if id.is_named_in(line) {
                 let entry = self.versions.len().checked_sub(1).filter(|_| has_entries);
-                self.mentions.push(Mention { line: line.trim().to_owned(), entry });
+                self.mentions.push(Mention { line: line.trim().to_owned(), entry, is_upstream });
             }
         }
     }
@@ -71,7 +74,7 @@ impl Changelog {
     /// Adds a line of its own, once.
     pub fn add(&mut self, line: String) {
         if self.count_of(&line) == 0 {
-            self.mentions.push(Mention { line, entry: None });
+            self.mentions.push(Mention { line, entry: None, is_upstream: false });
         }
     }
 
@@ -83,11 +86,13 @@ impl Changelog {
         self.mentions.iter().filter(|mention| mention.line == line).count()
     }
 
-    /// The newest line that `earlier` lacks. A first fix may have been incomplete, so every further mention counts.
+    /// The newest line that `earlier` lacks. A first fix may have been incomplete, so a further mention counts too. One by
+    /// upstream does not: it names the fix that the distribution has backported.
     ///
     /// It compares lines, because distributions cut off old entries, and a package's version need not be that of its source.
     pub fn news_since(&self, earlier: &Self) -> Option<&str> {
-        let mut lines = self.mentions.iter().map(|mention| mention.line.as_str());
+        let counted = self.mentions.iter().filter(|mention| !mention.is_upstream || earlier.mentions.is_empty());
+        let mut lines = counted.map(|mention| mention.line.as_str());
         lines.find(|line| self.count_of(line) > earlier.count_of(line))
     }
 
@@ -98,10 +103,7 @@ impl Changelog {
     /// The changelog of an earlier version, if this one has its entry.
     pub fn as_of(&self, version: &str) -> Option<Self> {
         let place = self.versions.iter().position(|known| source_version(known) == source_version(version))?;
-        let is_earlier = |mention: &Mention| mention.entry.is_some_and(|entry| entry >= place);
-        // Upstream's lines have no version, so they follow those of the distribution.
-        let was_named = self.mentions.iter().any(is_earlier);
-        let kept = self.mentions.iter().filter(|mention| is_earlier(mention) || (was_named && mention.entry.is_none()));
+        let kept = self.mentions.iter().filter(|mention| mention.entry.is_some_and(|entry| entry >= place));
         Some(Self { mentions: kept.cloned().collect(), versions: self.versions.clone() })
     }
 }

@@ -72,7 +72,7 @@ fn timestamp(seconds: i64) -> Timestamp {
 }
 
 fn csv_time(at: Option<Timestamp>) -> String {
-    in_utc(at, "%FT%TZ")
+    in_utc(at, "%FT%T%.3fZ")
 }
 
 /// An update's status for people. A version that the cluster bars is not pending.

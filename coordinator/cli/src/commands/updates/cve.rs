@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{CveId, Feature, escape_controls};
+use rollcall_ident::{CveId, Feature, escape_controls, is_only_listed};
 use rollcall_proto::v1;
 
 use super::{Arrangement, UpdatesArgs, ask, note_lists};
@@ -55,6 +55,11 @@ fn remedies(view: &CveView<'_>) -> Vec<String> {
             _ => false,
         };
     }
-    let patch = (!sources.is_empty()).then(|| format!("next: `rollcall patch {}`", Vec::from_iter(sources).join(" ")));
+    let mut units = view.machines.iter().flat_map(|machine| &machine.findings).flat_map(|finding| finding.units);
+    let spared = units.find(|unit| is_only_listed(unit));
+    let reboot =
+        spared.map(|unit| format!(", with `--reboot always` for {unit}, which no patch restarts")).unwrap_or_default();
+    let patch =
+        (!sources.is_empty()).then(|| format!("next: `rollcall patch {}`{reboot}", Vec::from_iter(sources).join(" ")));
     patch.into_iter().chain(groups.into_iter().map(|group| format!("next: `rollcall upgrade {group}`"))).collect()
 }

@@ -34,8 +34,8 @@ refresh has failed, if no machine has a PACKAGE, or if the history starts later 
 AGE is the time since the first of the machines saw the offered version. CSV and JSON have the date.
 
 For a CVE, each agent reads dnf's advisories and the changelogs of its installed and pending
-packages, which it downloads. A machine is lacking if a newer version mentions the id more often than
-the installed one. A kernel's fix counts only in the running kernel. Where nothing names the id, the
+packages, which it downloads. A machine is lacking if an update mentions the id anew, also after an
+earlier fix. A kernel's fix counts only in the running kernel. Where nothing names the id, the
 machine is unknown. The exit code is 0 only if every machine is fixed.
 
 A PACKAGE also matches the name of a source package, except with --installed. The status old_running

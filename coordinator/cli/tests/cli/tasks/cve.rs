@@ -25,7 +25,7 @@ fn judged(name: &str, verdict: &str, group: &str) -> NodeUpdates {
         source: "openssl".to_owned(),
         installed: "1".to_owned(),
         offered: if verdict == "lacking" { "2" } else { "" }.to_owned(),
-        units: texts(if verdict == "old_running" { &["ssh.service"] } else { &[] }),
+        units: texts(if verdict == "old_running" { &["dbus.service"] } else { &[] }),
         evidence: "* CVE-2026-1234\u{1b}".to_owned(),
         group: group.to_owned(),
     };
@@ -101,9 +101,10 @@ fn cve_succeeds_only_if_every_machine_is_fixed() {
     fake.script().tasks.updates = [&[fixed][..], &others].concat();
     let text = words(&exits(&fake, "updates CVE-2026-1234", 1));
     for part in [
-        "lacking openssl 1 2 m4 old_running openssl 1 - m3: ssh.service unknown - - - m2, m5, m6 fixed openssl 1 - m1 openssl: CVE",
+        "lacking openssl 1 2 m4 old_running openssl 1 - m3: dbus.service unknown - - - m2, m5, m6 fixed openssl 1 - m1 openssl: CVE",
         "unknown for m2: nothing names it unknown for m5: its agent has not looked it up unknown for m6: it is away",
-        "next: `rollcall patch openssl` next: `rollcall upgrade web.default`",
+        "next: `rollcall patch openssl`, with `--reboot always` for dbus.service",
+        "next: `rollcall upgrade web.default`",
     ] {
         assert!(text.contains(part) && !text.contains('\u{1b}'), "{text}");
     }

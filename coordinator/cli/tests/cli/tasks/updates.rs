@@ -120,7 +120,7 @@ fn installed_packages_are_complete_only_from_the_start_of_the_history() {
     for filter in ["--since 2026-01-05", "--nodes m2"] {
         let csv = stdout(&exits(&fake, &format!("updates --installed {filter} -o csv"), 0));
         assert!(
-            csv.contains("m2,r7,,libssl3,1,2,succeeded,2026-01-03T00:00:00Z,security,ann,'=why\r")
+            csv.contains("m2,r7,,libssl3,1,2,succeeded,2026-01-03T00:00:00.000Z,security,ann,'=why\r")
                 && !csv.contains("m1"),
             "{csv}"
         );

@@ -58,6 +58,20 @@ fn only_a_mention_that_the_installed_version_lacks_is_lacking() {
 }
 
 #[test]
+fn upstream_names_a_fix_only_if_no_backport_has() {
+    let with_new_release = |build: Build, versions: &str| {
+        let mut changelog = changelog(versions);
+        changelog.read(
+            &"CVE-2026-1234".parse().unwrap(),
+            "### Changes in 3\n\n * Fixed an overflow.\n\n   ([CVE-2026-1234])\n",
+        );
+        Build { offers: vec![Offer { changelog: Ok(changelog), ..offer(versions) }], ..build }
+    };
+    assert_eq!(verdict(&[with_new_release(build("ssl", "1"), "3 1")]), Verdict::Lacking);
+    assert_eq!(verdict(&[with_new_release(build("ssl", "2! 1"), "3 2! 1")]), Verdict::Fixed);
+}
+
+#[test]
 fn silence_and_an_unread_update_are_unknown() {
     assert_eq!(verdict(&[]), Verdict::Unknown);
     assert_eq!(verdict(&[offered(build("ssl", "1"), "2 1")]), Verdict::Unknown);
