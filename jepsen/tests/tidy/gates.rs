@@ -11,13 +11,14 @@ const GATES: [(&str, usize); 9] = [
     ("coordinator/rollout/src/apply", 132),
     ("coordinator/rollout/src/legacy", 19),
     ("coordinator/rollout/src/model", 17),
-    ("coordinator/rollout/src/rules", 138),
+    ("coordinator/rollout/src/rules", 142),
     // A snapshot has the encoding of its level.
     ("coordinator/server/src/consensus/storage", 2),
     // These say what is unknown, because the stored report of an old agent or the history of an old level lacks it. Two
     // say which guards new work gets. Three keep a run's masked arguments, and mail's new settings and records, from a peer
-    // that can't read them. One does so for a missing kernel.
-    ("coordinator/server/src", 10),
+    // that can't read them. One does so for a missing kernel, and one for the offers of an installation. One keeps a refresh,
+    // a CVE and named packages from peers and agents that would ignore them.
+    ("coordinator/server/src", 12),
     // Beside a peer of the previous release, the CLI and `doctor` turn no rollback on, and the CLI names no CA for mail.
     // It also asks for no refresh, no CVE and no patch of named packages.
     ("coordinator/cli/src", 7),
