@@ -250,3 +250,18 @@ fn schedule_does_not_try_the_groups_own_version_again_after_a_failure() {
     case.group.is_scheduled = true;
     assert!(refusal(&case, &history, &release("2", 99)).ends_with("r2 ended as rolled back"));
 }
+
+#[test]
+fn night_waives_the_age_once_staging_has_been_ahead_for_too_long() {
+    let daily =
+        history(&["staging; 1; 2; succeeded; 50", "staging; 2; 3; succeeded; 26", "staging; 3; 4; succeeded; 2"]);
+    let at_night = |source: &Source, present: &str| {
+        let waiver = (&pins(present), Millis(48 * HOUR_MS));
+        let proven = daily.proven_at_night(source, Millis(36 * HOUR_MS), waiver, Manager::Apt);
+        proven.map(|proven| (proven.pins.own.version, proven.is_waived)).ok()
+    };
+    assert_eq!(at_night(&staging(), "1"), Some(("4".to_owned(), true)));
+    assert_eq!(at_night(&staging(), "2"), Some(("1".to_owned(), false)), "it has been behind for only 26 hours");
+    assert_eq!(at_night(&Source { since_outage: Some(Millis(30 * HOUR_MS)), ..staging() }, "1"), None);
+    assert_eq!(at_night(&Source { trouble: Some("m1 is away".to_owned()), ..staging() }, "1"), None);
+}

@@ -138,6 +138,20 @@ fn whatever_is_left_out_has_its_reason() {
 }
 
 #[test]
+fn list_of_a_follower_binds_new_packages_and_waits_for_a_dropped_version() {
+    let machine = Machine::with_updates("app dropped").needing("app", "new");
+    let following = |list: &str| machine.describe(&PatchWish { lists_all: true, ..exactly(list) });
+    assert_eq!(following("app=3 new=2 dropped=3"), ["app=3 dropped=3 new=2"]);
+    let waiting = following("app=3 dropped=2.5");
+    assert_eq!(waiting[0], "");
+    assert!(
+        waiting[1].starts_with("dropped=2.5: ") && waiting[2].starts_with("app=3: blocked: it needs new=3"),
+        "{waiting:?}"
+    );
+    assert_eq!(following("app=3 new=2.5 dropped=3")[0], "dropped=3");
+}
+
+#[test]
 fn phased_version_of_the_list_is_installed_only_like_another_patch() {
     let mut machine = Machine::with_updates("phased user").needing("user", "phased");
     machine.updates.get_mut("phased").unwrap().iter_mut().for_each(|newer| newer.standing = Standing::Phased);

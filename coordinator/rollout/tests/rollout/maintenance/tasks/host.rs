@@ -153,6 +153,11 @@ impl Host {
             plan.changes
                 .retain(|change| barred.get(&change.name).is_none_or(|versions| !versions.contains(&change.to)));
         }
+        if let Job::Patch(patch) = &*order.job
+            && order.keep_going.as_ref().is_some_and(|terms| terms.lists_all)
+        {
+            plan.changes.retain(|change| patch.sets.values().any(|set| set.get(&change.name) == Some(&change.to)));
+        }
         if plan.changes.is_empty() && !self.needs.changes.is_empty() { PatchPlan::default() } else { plan }
     }
 

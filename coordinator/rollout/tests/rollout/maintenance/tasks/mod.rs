@@ -15,6 +15,7 @@ mod schedule_concerns;
 mod schedule_year;
 mod scheduled_upgrades;
 pub mod schedules;
+mod staging;
 mod way_back;
 
 use rollcall_ident::NodeId;
@@ -48,6 +49,7 @@ pub fn logs() -> Vec<Log> {
         .chain(rollbacks::logs())
         .chain(remainders::logs())
         .chain(schedule_concerns::logs())
+        .chain(staging::logs())
         .chain(scheduled_upgrades::upgrades_after_a_security_update())
         .chain([same_package::held_up_upgrade()])
         .collect()

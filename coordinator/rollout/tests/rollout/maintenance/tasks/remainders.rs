@@ -26,7 +26,7 @@ pub fn upgrade_agents(world: &mut World, names: &str) {
 /// Brings the scans, as the leader does. Each word is like `ab=FINDING`, and a machine without one has a clean scan.
 ///
 /// A finding is `silent`, `failed`, `dead-source`, `no-marks`, `no-system`, `reboot`, `old:UNIT`, `risk:NAME`, `job:NAME`, or a package with
-/// `pending:`, `held:`, `excluded:`, `blocked:`, `adopted:` or `unmarked:` before it, and perhaps `@VERSION` after it.
+/// `pending:`, `held:`, `excluded:`, `blocked:`, `adopted:`, `other:` or `unmarked:` before it, and perhaps `@VERSION` after it.
 /// A kernel's release has `fell-back:`, `passed-over:` or `unbooted:` before it. The agents also report their counts.
 pub fn bring_scans(world: &mut World, name: &UserName, words: &[&str]) -> Applied {
     let schedule = world.state.schedules()[name].clone();
@@ -58,7 +58,7 @@ fn scan_with(world: &World, findings: &[&str]) -> MachineScan {
         let (package, version) = subject.split_once('@').unwrap_or((subject, "2.0"));
         let update = |obstacle| ScannedUpdate {
             update: LackedUpdate { name: package.to_owned(), version: version.to_owned() },
-            is_security: kind != "unmarked",
+            is_security: !matches!(kind, "unmarked" | "other"),
             obstacle,
         };
         match kind {
@@ -84,6 +84,7 @@ fn scan_with(world: &World, findings: &[&str]) -> MachineScan {
                 ..PutOff::default()
             }),
             "pending" | "unmarked" => scan.updates.push(update(None)),
+            "other" => scan.updates.push(update(Some(UpdateObstacle::Staging(None)))),
             "held" => scan.updates.push(update(Some(UpdateObstacle::Held))),
             "excluded" => scan.updates.push(update(Some(UpdateObstacle::Excluded))),
             "blocked" => scan.updates.push(update(Some(UpdateObstacle::Blocked(Some("it needs libnew".to_owned()))))),

@@ -128,6 +128,7 @@ pub fn perform(world: &mut World, name: &UserName, words: &[&str], unasked: Opti
             let verdict = match *outcome {
                 "left" => verdict(GroupOutcome::Left, "2 has failed"),
                 "withheld" => verdict(GroupOutcome::Withheld, "redis is held"),
+                "waiting" => verdict(GroupOutcome::Waiting, "its updates wait"),
                 "planning" => verdict(GroupOutcome::Planning, "no member answers"),
                 _ => verdict(GroupOutcome::UpToDate, ""),
             };

@@ -43,6 +43,7 @@ fn nightly() -> UserName {
 /// Performs what follows `schedule`: `set DAYS START LENGTH [ZONE] [nodes=PATTERN] [name=NAME] [exclude=PATTERN] [exclusive]
 /// [security] [rollback] [accept=RISK]`,
 /// `start` or `remove`, or what the leader has found: `work [VERSION]`, `no-work` or `problem`, each with an optional `unasked=NODE`.
+/// `follow=NAME` and `min-age=TIME` are further options of `set`, and `staging.rs` has their commands.
 /// `scanning NODES`, `scans FINDING…`, `ping` and `pinged [PROBLEM]` are in `remainders.rs`. `lacks NODE` reports a security update.
 pub fn perform(world: &mut World, words: &[&str]) -> Applied {
     let option = |key| words.iter().find_map(|word| word.strip_prefix(key));
@@ -111,7 +112,8 @@ pub fn perform(world: &mut World, words: &[&str]) -> Applied {
         ["problem"] => {
             world.propose(ScheduleVerb::NoteProblem { occurrence, problem: "too many versions".to_owned() }.on(&name))
         }
-        _ => super::scheduled_upgrades::perform(world, &name, &plain, option("unasked=")),
+        _ => super::staging::perform(world, &name, &plain)
+            .unwrap_or_else(|| super::scheduled_upgrades::perform(world, &name, &plain, option("unasked="))),
     }
 }
 
@@ -136,6 +138,13 @@ pub fn query(world: &World, query: &str) -> String {
             });
             Vec::from_iter(rows).join(", ")
         }
+        "offers" => super::staging::offers_in_words(world, &nightly()),
+        "machines" => format!("[{}]", String::from_iter(schedule.machines_in(state).map(|node| node.name.as_str()))),
+        "of-staging" => state.schedules()[&"staging".parse().unwrap()]
+            .results
+            .last()
+            .map(|last| format!("{}: {}", last.outcome, last.details().join("; ")))
+            .unwrap(),
         "first-detail" => format!("[{}]", schedule.results.last().unwrap().details()[0]),
         "needs-person" => schedule.results.last().unwrap().needs_person.to_string(),
         "ping" => if schedule.ping.as_ref().unwrap().due_since.is_some() { "due" } else { "idle" }.to_owned(),
