@@ -19,7 +19,7 @@ ship_crypto() {
 }
 
 first_offer() {
-    rollcall updates crypto "$@" -o json | jq -r '.packages[0].offered_since'
+    rollcall updates crypto -o json | jq -r '.packages[0].offered_since'
 }
 
 answer_names_its_lists_and_a_refresh_finds_the_fix() {
@@ -40,7 +40,7 @@ answer_names_its_lists_and_a_refresh_finds_the_fix() {
 first_offer_outlasts_a_restart_and_a_refresh() {
     offered_since=$(first_offer)
     on m1 systemctl restart rollcall-node
-    eventually expect_not "$offered_since" eval 'first_offer --refresh >/dev/null; pending .lists_refreshed_at'
+    eventually expect_not "$offered_since" eval 'rollcall updates --refresh >/dev/null; pending .lists_refreshed_at'
     eventually expect "$offered_since" first_offer
 }
 
