@@ -52,8 +52,8 @@ pub use history::Occasion;
 pub use manager::{ConfigFile, Lock, Manager, Offer};
 pub use patch::{
     Adopted, CANCELLED_REBOOT_FILE, CheckTime, Coverage, LeftOut, Matter, Obstacle, Omission, PatchCheck, PatchPlan,
-    PatchWish, Pending, RebootCause, RestartRules, RollbackWish, ScanBasis, ScanContext, UnitVerdict, Update,
-    UpdateStatus, Updater, UpdaterBlock, Urgency, Warning, dead_among, kernel_without_initramfs, pending,
+    PatchWish, Pending, RebootCause, RestartRules, RollbackWish, STABLE_AFTER, ScanBasis, ScanContext, UnitVerdict,
+    Update, UpdateStatus, Updater, UpdaterBlock, Urgency, Warning, dead_among, kernel_without_initramfs, pending,
     pending_inputs, revive_units, scan_context,
 };
 pub use patch::{CveAnswer, Finding, Verdict, look_up_cve};

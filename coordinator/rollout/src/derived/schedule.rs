@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rollcall_ident::{GroupName, Millis, NodeName, StableSort as _, WallTime, is_database};
 
 use crate::derived::plan::{Stop, effect, loss_of_clients, losses_by_needed_units, parallel_limits};
-use crate::derived::staging::{staging_effects, staging_obstacles};
+use crate::derived::staging::{staging_effects, staging_obstacles, waived_ages};
 use crate::model::answer::NameList;
 use crate::model::policy::{FailureAction, Mode};
 use crate::model::schedule::Schedule;
@@ -172,6 +172,7 @@ pub fn schedule_obstacles(state: &State, schedule: &Schedule, now: WallTime) -> 
     let groups = state.groups.values().filter(|group| takes_scheduled_upgrades(group));
     sentences.extend(groups.filter_map(|group| obstacle_of_group(state, schedule, group)).take(MAX_SENTENCES));
     sentences.extend(staging_obstacles(state, schedule, now));
+    sentences.extend(waived_ages(state, schedule).take(MAX_SENTENCES));
     if schedule.machines_in(state).next().is_none() {
         sentences.push("it selects no machine".to_owned());
     }

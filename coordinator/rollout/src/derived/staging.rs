@@ -5,7 +5,7 @@ use rollcall_ident::{GroupName, NodeName, WallTime};
 use crate::derived::advice::{Advice, AdviceList};
 use crate::model::answer::NameList;
 use crate::model::schedule::{Schedule, StagingTrouble, StagingWait, WaitCause};
-use crate::model::state::State;
+use crate::model::state::{Group, State};
 use crate::model::task::{RebootRule, quoted};
 
 /// What following means for its machines and groups.
@@ -63,6 +63,19 @@ pub(crate) fn staging_obstacles(state: &State, schedule: &Schedule, now: WallTim
     sentences
 }
 
+/// The groups whose `upgrade_min_age` is longer than a night waits.
+pub(crate) fn waived_ages<'a>(state: &'a State, schedule: &'a Schedule) -> impl Iterator<Item = String> + use<'a> {
+    let patience = schedule.spec.waives_age_after();
+    let is_waived = move |group: &&Group| {
+        !group.policy.upgrade_from.is_empty()
+            && group.policy.upgrade_min_age > patience
+            && schedule.upgrades(state, group)
+    };
+    state.groups.values().filter(is_waived).map(move |group| {
+        format!("it waives upgrade_min_age of {} after {patience}, which is half of --overdue-after", group.name)
+    })
+}
+
 /// How a person ends a wait that has no end date, or goes past it.
 pub(crate) fn end_of_wait(wait: &StagingWait, adopted_by: Option<&GroupName>) -> AdviceList {
     let staging = &wait.staging;
@@ -76,6 +89,8 @@ pub(crate) fn end_of_wait(wait: &StagingWait, adopted_by: Option<&GroupName>) ->
             Advice::shown_by(format!("rollcall schedule list {staging}"), "what staging lacks").into()
         }
         WaitCause::Young | WaitCause::Untried => Advice::wait("wait for the end date").into(),
+        WaitCause::Phased => Advice::wait("wait for the phase").into(),
+        WaitCause::Suspect => return Advice::wait("wait for a newer version").into(),
     };
     let by_hand =
         adopted_by.map_or_else(|| "`rollcall patch`".to_owned(), |group| format!("`rollcall upgrade {group}`"));

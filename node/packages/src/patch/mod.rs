@@ -57,8 +57,9 @@ pub use running::{CheckTime, dead_among, revive_units};
 pub(crate) use running::{RunningServices, boot_id};
 pub use scan_basis::{Obstacle, ScanBasis, ScanContext, scan_context};
 pub(crate) use selection::{Selection, without_architecture};
+pub(crate) use soak::SOAK;
+pub use soak::STABLE_AFTER;
 pub use soak::UnitVerdict;
-pub(crate) use soak::{SOAK, STABLE_AFTER};
 pub use trial::{
     Fallback, KernelTrials, NoFallback, Trial, TrialStage, TrialTerms, present_routes, source_address_for,
 };

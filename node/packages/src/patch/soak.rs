@@ -26,7 +26,7 @@ const SETTLE_DELAY: Duration = Duration::from_secs(1);
 const RESTART_PATIENCE: Duration = Duration::from_secs(10);
 
 /// A unit or a container that has run for this long has got over its crashes.
-pub(crate) const STABLE_AFTER: Duration = Duration::from_secs(300);
+pub const STABLE_AFTER: Duration = Duration::from_secs(300);
 
 /// The result of one look at the units.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

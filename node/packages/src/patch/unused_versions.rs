@@ -10,6 +10,7 @@ use crate::error::Result;
 use crate::manager::{Installed, Manager};
 use crate::patterns::Patterns;
 use crate::plan::Pin;
+use crate::systemd;
 
 /// The part of a scan that names them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,8 +27,19 @@ pub struct UnusedVersions {
 pub(super) struct OldCode {
     /// The units, by the package of the file.
     pub units: BTreeMap<String, BTreeSet<String>>,
-    /// The packages whose replaced file is the program of a process.
+    /// The packages whose replaced file is the program of a process, or that ship a unit which is owed a restart.
     pub programs: BTreeSet<String>,
+}
+
+/// A script or a Java service maps no file of its package, so only the restart that it is owed shows the old code.
+pub(super) fn packages_of_units<'a>(
+    manager: &dyn Manager,
+    units: impl Iterator<Item = &'a String>,
+) -> Result<Vec<String>> {
+    let units = Vec::from_iter(units.cloned());
+    let shown = if units.is_empty() { Vec::new() } else { systemd::show("FragmentPath", &units)? };
+    let files = shown.iter().filter_map(|unit| unit.get("FragmentPath")).filter(|file| !file.is_empty());
+    files.filter_map(|file| manager.owner_of(file).transpose()).collect()
 }
 
 /// The path of the process's program, if that file was replaced.
@@ -44,7 +56,7 @@ impl UnusedVersions {
         old_code: OldCode,
         listed_units: &BTreeSet<String>,
     ) -> Self {
-        let is_booted = |release: &String| *release == kernels.running && kernels.newer() != Some(release);
+        let is_booted = |release: &String| *release == kernels.running && !kernels.is_running_replaced();
         let mut unused = Self { certain: old_code.programs, old_users: old_code.units };
         unused.old_users.values_mut().for_each(|units| units.retain(|unit| !listed_units.contains(unit)));
         for (name, package) in &installed.0 {

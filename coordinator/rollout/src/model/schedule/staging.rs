@@ -127,6 +127,10 @@ pub enum WaitCause {
     Dependency,
     /// Staging is not well.
     Trouble(StagingTrouble),
+    /// It has broken a machine there.
+    Suspect,
+    /// The distribution's phased update has not reached staging.
+    Phased,
 }
 
 boxed_keys!(OfferKey, PatchedVersion);
@@ -168,6 +172,8 @@ impl fmt::Display for StagingWait {
             WaitCause::Withdrawn => write!(f, "the sources no longer have the versions that {staging} runs"),
             WaitCause::Dependency => write!(f, "they need packages that still wait for {staging}"),
             WaitCause::Trouble(trouble) => write!(f, "{staging} is not well: {trouble}"),
+            WaitCause::Suspect => write!(f, "they have broken a machine of {staging}"),
+            WaitCause::Phased => write!(f, "their phased update has not reached {staging}"),
         }?;
         self.until.map_or(Ok(()), |until| write!(f, "; they wait until {}", in_words(until)))
     }

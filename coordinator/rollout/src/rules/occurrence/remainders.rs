@@ -7,7 +7,7 @@ use std::mem::discriminant;
 use rollcall_ident::{Feature, GroupName, StableSort as _, WallTime};
 
 use crate::model::schedule::{
-    GroupOutcome, LackedUpdate, LeftReason, MachineScan, MissingKernel, Occurrence, Remainder, RemainderKind,
+    GroupOutcome, LackedUpdate, LeftReason, MachineScan, MissingKernel, Occurrence, Offer, Remainder, RemainderKind,
     Remainders, ScannedUpdate, Schedule, SharedRemainder, StagingWait, UpdateObstacle, WaitCause,
 };
 use crate::model::state::{Node, SkipCause, State};
@@ -198,7 +198,11 @@ impl MachineFacts<'_> {
             }
         };
         let offer = self.schedule.offer_on(self.node, name, group).filter(|_| self.occurrence.staged.is_some())?;
-        offer.wait.clone().filter(|_| !is_unfinished).map(|wait| LeftReason::Staging(Box::new(wait)))
+        offer.wait.clone().filter(|_| !is_unfinished).map(|wait| match wait.cause {
+            WaitCause::Suspect => LeftReason::Suspect,
+            WaitCause::Phased => LeftReason::Phased,
+            _ => LeftReason::Staging(Box::new(wait)),
+        })
     }
 
     /// Since when the machine has waited for staging with these packages, and whether the night before had no end date either.
@@ -206,7 +210,7 @@ impl MachineFacts<'_> {
         let has_moved = |update: &LackedUpdate| {
             let mut groups = [None].into_iter().chain(self.node.services.keys().map(Some));
             let offer = groups.find_map(|group| self.schedule.offer_on(self.node, &update.name, group));
-            offer.is_some_and(|offer| offer.passed.is_some()) && wait.cause != WaitCause::Dependency
+            offer.is_some_and(Offer::has_passed_newer_version) && wait.cause != WaitCause::Dependency
         };
         // A package that has just got a newer version begins a new wait.
         let unmoved = Vec::from_iter(remainder.updates.iter().filter(|update| !has_moved(update)));

@@ -19,6 +19,10 @@ pub struct PendingPackage {
     pub installed: String,
     /// The newer versions that they are offered, the newest first. There is at least one.
     pub offered: Vec<String>,
+    /// The installed package that this new one replaces.
+    pub predecessor: Option<String>,
+    /// Staging is not in the phase of its update yet.
+    pub is_phased_in_staging: bool,
 }
 
 /// What one night of a follower knows about its staging.
@@ -65,7 +69,8 @@ impl<'a> Following<'a> {
         let mut offer = self.with_past(key, pending);
         let is_shared = |group| self.follower.spec.shares_with_staging(self.state, group);
         let in_staging = self.record.versions_of(&key.platform, &key.name);
-        let is_untried = in_staging.is_empty()
+        let has_predecessor = |name: &String| !self.record.versions_of(&key.platform, name).is_empty();
+        let is_untried = (in_staging.is_empty() && !pending.predecessor.as_ref().is_some_and(has_predecessor))
             || key.group.as_ref().and_then(|name| self.state.groups.get(name)).is_some_and(is_shared);
         // Each version that may pass once it is old enough, with that time.
         let usable = pending.offered.iter().filter(|version| !self.is_suspect(&key.name, version));
@@ -94,6 +99,8 @@ impl<'a> Following<'a> {
                     let cause = if is_untried { WaitCause::Untried } else { WaitCause::Young };
                     (cause, Some(waived_at.map_or(*aged_at, |waived_at| waived_at.min(*aged_at))))
                 }
+                None if self.is_suspect(&key.name, &pending.offered[0]) => (WaitCause::Suspect, None),
+                None if pending.is_phased_in_staging => (WaitCause::Phased, None),
                 None => self.why_not_running(&offer, pending, &in_staging, patience > 0),
             }
         };
@@ -166,7 +173,7 @@ impl<'a> Following<'a> {
         let in_staging = self.record.versions_of(&key.platform, &key.name);
         let older = in_staging.iter().filter(|(theirs, since)| since.is_some() && *theirs != planned);
         let offered = [planned.to_owned()].into_iter().chain(older.map(|(theirs, _)| (*theirs).clone())).collect();
-        let offer = self.decide(key, &PendingPackage { installed: String::new(), offered });
+        let offer = self.decide(key, &PendingPackage { offered, ..PendingPackage::default() });
         // A kernel's image has a new name each time, so it goes with the package of the same version that depends on it.
         let is_young =
             offer.wait.as_ref().is_some_and(|wait| matches!(wait.cause, WaitCause::Young | WaitCause::Untried));
@@ -180,6 +187,15 @@ impl<'a> Following<'a> {
             }
             None => offer,
         }
+    }
+}
+
+impl Offer {
+    /// Whether more has passed than a version with which a machine catches up with the others.
+    pub(crate) fn has_passed_newer_version(&self) -> bool {
+        self.passed
+            .as_ref()
+            .is_some_and(|passed| *passed != self.installed && !is_surely_newer(&self.installed, passed))
     }
 }
 

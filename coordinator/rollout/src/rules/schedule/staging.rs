@@ -11,8 +11,6 @@ use crate::model::log::Stamp;
 use crate::model::schedule::{Offer, OfferKey, SHORTEST_OUTAGE, Schedule, ScheduleSpec, StagingRecord, StagingTrouble};
 use crate::model::state::{DeadlineKey, Group, Node, PackageChange, PackagePlan, RolloutStatus, SkipCause, State};
 use crate::model::task::{JobKind, PatchWait, StagedVersions};
-use crate::rules::releases::hops::package_version_of;
-use crate::rules::releases::package_order::is_surely_newer;
 
 /// Why the machine proves no version now. `--follow`, `--like` and `upgrade_from` all ask here. `node out` excuses it, and a
 /// turn excuses what it takes down.
@@ -64,8 +62,11 @@ pub(crate) fn trouble_in_staging(state: &State, node: &Node) -> Option<StagingTr
     trouble_of_machine(state, node).or_else(|| is_old.then(|| StagingTrouble::OldAgent(node.name.clone())))
 }
 
-/// The gate of a follower's grants and commit points.
+/// The gate of a follower's grants and commit points. `--no-follow` opens it for the versions that have passed.
 pub(crate) fn staging_is_well(state: &State, staged: &StagedVersions) -> Result<(), PatchWait> {
+    if !state.followers_of(&staged.staging).any(|(name, _)| *name == staged.follower) {
+        return Ok(());
+    }
     let record = state.schedules.get(&staged.staging).and_then(|staging| staging.as_staging.as_ref());
     let trouble = match record.filter(|record| !record.machines.is_empty()) {
         None => Some(StagingTrouble::Empty),
@@ -176,16 +177,10 @@ impl Schedule {
 
     /// Names the first change in a member's plan that must still wait for staging.
     #[must_use]
-    pub fn objection_of_staging(
-        &self,
-        state: &State,
-        (group, node): (&Group, &Node),
-        plan: &PackagePlan,
-    ) -> Option<Cause> {
+    pub fn objection_of_staging(&self, state: &State, node: &Node, plan: &PackagePlan) -> Option<Cause> {
         let min_age = self.spec.follows.as_ref()?.min_age;
         let platform = node.task_support.as_ref().map_or("", |support| &support.platform);
         let record = self.staging(state).map(|(_, record)| record);
-        let own_version = group.target.as_ref().and_then(|target| package_version_of(state, group, target));
         let is_passed = |change: &PackageChange| {
             change.to.as_ref().is_some_and(|version| self.has_passed(platform, &change.name, version))
         };
@@ -201,12 +196,7 @@ impl Schedule {
             let is_split_off = || plan.changes.iter().any(|other| other.to == change.to && is_passed(other));
             let may_be_new =
                 || in_staging.is_empty() || runs(&|theirs| is_same_version(theirs, version)) || is_split_off();
-            // A member that was left catches up with its group, although staging has moved on.
-            let catches_up = || {
-                own_version.is_some_and(|own| is_same_version(own, version))
-                    && in_staging.iter().any(|(theirs, since)| since.is_some() && is_surely_newer(theirs, version))
-            };
-            !(change.from == change.to || is_passed(change) || (change.from.is_none() && may_be_new()) || catches_up())
+            !(change.from == change.to || is_passed(change) || (change.from.is_none() && may_be_new()))
         })?;
         Some(Cause::NotStaged { name: unstaged.name.clone(), version: unstaged.to.clone()? })
     }

@@ -64,7 +64,8 @@ impl ScheduleSpec {
             || (!group.policy.upgrade_from.is_empty() && group.policy.upgrade_min_age >= moved.policy.upgrade_min_age);
         let is_covered =
             self.selector.is_empty() || state.members(moved).all(|(node, _)| self.may_upgrade_member(state, node));
-        moved.policy.scheduled_upgrades && is_proven_alike && is_covered
+        let is_staged_alike = self.stages(group) || !self.stages(moved);
+        moved.policy.scheduled_upgrades && is_proven_alike && is_staged_alike && is_covered
     }
 }
 
@@ -135,12 +136,11 @@ fn wait_by_terms(candidate: &Candidate<'_>, terms: &UpgradeTerms) -> Option<Patc
 
 /// Only the repair of a broken member skips staging.
 fn wait_for_staging(candidate: &Candidate<'_>, terms: &UpgradeTerms) -> Option<PatchWait> {
-    let Candidate { state, group, rollout, node, .. } = *candidate;
+    let Candidate { state, rollout, node, .. } = *candidate;
     let is_repair = || members_broken_earlier(state, rollout).any(|broken| broken == node.id);
     let staged = terms.staged.as_ref().filter(|_| !is_repair())?;
     staging_is_well(state, staged).err().or_else(|| {
-        let why =
-            state.schedules.get(&staged.follower)?.objection_of_staging(state, (group, node), candidate.plan()?)?;
+        let why = state.schedules.get(&staged.follower)?.objection_of_staging(state, node, candidate.plan()?)?;
         Some(PatchWait::BeyondSchedule { node: node.name.clone(), why: why.into() })
     })
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::io::Read;
 use std::path::Path;
+use std::time::Duration;
 
 use rollcall_ident::Starter;
 use rollcall_packages::STOPPED_WITH_IT;
@@ -249,6 +250,13 @@ impl UnitState {
     #[must_use]
     pub fn is_at_rest(&self) -> bool {
         matches!(self.active.as_str(), "inactive" | "failed") && self.job.is_none() && !self.awaits_restart()
+    }
+
+    /// How long it has been active, at this monotonic time. `None` if it is at rest, or its runs end by `RuntimeMaxSec=`.
+    #[must_use]
+    pub fn uptime(&self, now: Duration) -> Option<Duration> {
+        let since = if self.active == "active" { Duration::from_micros(self.active_since_us) } else { now };
+        (self.runtime_limit_us.is_none() && !self.is_at_rest()).then_some(now.saturating_sub(since))
     }
 
     /// Whether the unit waits for `RestartSec=`.

@@ -13,6 +13,7 @@ use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
+use super::crash_loops::CrashLoops;
 use super::folders::{MAX_KEPT, root_of};
 use super::record::{Served, file_in};
 use super::{MachineCheck, discard_note, folders_of_command};
@@ -127,6 +128,7 @@ pub(super) fn accept(node: &NodeContext, accepted: &Accepted) {
 pub(crate) async fn report_losses(node: Arc<NodeContext>) {
     let (mut level, mut repeat_requests) = (node.feature_level.subscribe(), node.outbox.repeat_requests());
     let (mut reported, mut hour_began) = (None, Instant::now());
+    let mut crash_loops = CrashLoops::default();
     loop {
         let _ = level.wait_for(|level| Feature::TurnGuards.is_in(*level)).await;
         // A turn takes things down on purpose.
@@ -137,7 +139,7 @@ pub(crate) async fn report_losses(node: Arc<NodeContext>) {
             Watched::update(&node, |watched| watched.restarts.values_mut().for_each(count_hour));
         }
         let mut losses = losses_of_locks(&node).await;
-        losses.extend(failed_units(&node).await);
+        losses.extend(failed_units(&node, &mut crash_loops).await);
         let is_known = reported.as_ref() == Some(&losses) || (losses.is_empty() && !Watched::load(&node).is_reported);
         if !is_known && report(&node, &losses).await {
             reported = Some(losses.clone());
@@ -215,14 +217,17 @@ async fn still_missing(node: &Arc<NodeContext>, work: &str, names: BTreeSet<Stri
     missing
 }
 
-async fn failed_units(node: &NodeContext) -> Vec<Loss> {
+async fn failed_units(node: &NodeContext, crash_loops: &mut CrashLoops) -> Vec<Loss> {
     let (mut bus, mut losses) = (Bus::default(), Vec::new());
     let now: Duration = clock_gettime(ClockId::Monotonic).try_into().unwrap_or_default();
     for (unit, (patch, hours_left)) in Watched::load(node).restarts {
         let Ok(state) = bus.peek(&unit).await else { continue };
-        if state.has_failed() {
-            let is_lasting = now.saturating_sub(Duration::from_micros(state.inactive_since_us)) >= LASTING_AFTER;
-            let detail = format!("{unit} has failed");
+        let loops_since =
+            crash_loops.observe(&unit, state.restart_count, state.uptime(now).unwrap_or(Duration::MAX), now);
+        let failure = state.has_failed().then(|| (Duration::from_micros(state.inactive_since_us), "has failed"));
+        if let Some((since, words)) = failure.or(loops_since.map(|since| (since, "keeps crashing"))) {
+            let is_lasting = now.saturating_sub(since) >= LASTING_AFTER;
+            let detail = format!("{unit} {words}");
             let packages =
                 Vec::from_iter(Folders::for_patches(patch_records(&node.data_dir)).packages_used_by(&patch, &unit));
             losses.push(Loss { names: vec![unit], detail, patch: patch.parse().ok(), is_lasting, packages });

@@ -7,6 +7,7 @@
 //! - Nothing connects to a port, unless a proxy's configuration declares it as HTTP.
 
 mod check;
+mod crash_loops;
 mod earlier;
 mod folders;
 mod listeners;

@@ -94,6 +94,8 @@ fn note_offers(world: &mut World, name: &UserName, words: &[&str]) -> Applied {
         let pending = PendingPackage {
             installed: installed.to_owned(),
             offered: offered.split(',').map(str::to_owned).collect(),
+            predecessor: words.iter().find_map(|word| word.strip_prefix("replaces:")).map(str::to_owned),
+            is_phased_in_staging: words.contains(&"phased"),
         };
         let group = package.ends_with('@').then(|| world.group.clone());
         let key = OfferKey { platform: PLATFORM.to_owned(), name: package.trim_end_matches('@').to_owned(), group };

@@ -13,6 +13,7 @@ use rollcall_upgrades::Manager;
 use tokio::time::{Instant, timeout};
 use tonic::Status;
 
+use super::staging::Survey;
 use super::{Scheduler, WRITE_TIMEOUT};
 use crate::api::services::task_patch::ask;
 use crate::consensus::proposals::propose;
@@ -46,9 +47,12 @@ impl Scheduler {
             return Ok(());
         };
         let newest = self.plans_of_newest(&state, schedule).await?;
-        let pending = self.pending_packages(consensus, &state, schedule, &newest).await?;
+        let mut pending = self.pending_packages(consensus, &state, schedule, &newest).await?;
         // ORDER: last, so that these are the versions that staging runs now.
-        let silent = self.survey_staging(consensus, &follow.staging).await?;
+        let Survey { silent, phased } = self.survey_staging(consensus, &follow.staging).await?;
+        for (key, package) in &mut pending {
+            package.is_phased_in_staging = phased.contains(&(key.platform.clone(), key.name.clone()));
+        }
 
         let view = consensus.state();
         let state = &view.state;
@@ -67,6 +71,7 @@ impl Scheduler {
         let mut offers: Offers =
             pending.iter().map(|(key, package)| (key.clone(), following.decide(key, package))).collect();
         add_new_packages(&mut offers, &following, &newest);
+        add_waits_of_predecessors(&mut offers, &pending);
         if offers.values().any(|offer| offer.wait.is_some()) && offers.values().any(|offer| offer.passed.is_some()) {
             let bound = self.plans_of_passed(state, schedule, &following, &newest, &mut offers).await?;
             mark_dependents(&mut offers, &follow.staging, &newest, &bound);
@@ -133,12 +138,18 @@ impl Scheduler {
                 let is_wanted = !schedule.spec.patch.rules.is_security_only
                     || row.class == "security"
                     || planned.contains(&row.name);
-                let words = [&[row.name.clone(), row.installed.clone()], &row.newer_versions[..]].concat();
-                let can_be_installed =
-                    row.status == "pending" && !row.newer_versions.is_empty() && parse_package_names(&words).is_ok();
-                if is_taken && is_wanted && can_be_installed && !scan::names_of(&row.name).into_iter().any(&is_excluded)
+                // A group's upgrade may remove packages, which a patch does not.
+                let can_be_installed = row.status == "pending" || (row.status == "blocked" && group.is_some());
+                if !(is_taken && is_wanted && can_be_installed)
+                    || scan::names_of(&row.name).into_iter().any(&is_excluded)
                 {
-                    let key = OfferKey { platform: support.platform.clone(), name: row.name.clone(), group };
+                    continue;
+                }
+                let key = OfferKey { platform: support.platform.clone(), name: row.name.clone(), group };
+                let words = [&[row.name.clone(), row.installed.clone()], &row.newer_versions[..]].concat();
+                if let Some((name, successor)) = successor_in(&row) {
+                    pending.entry(OfferKey { name, ..key }).or_insert(successor);
+                } else if !row.newer_versions.is_empty() && parse_package_names(&words).is_ok() {
                     merge(pending.entry(key).or_default(), row, Manager::of_platform(&support.platform));
                 }
             }
@@ -214,6 +225,23 @@ impl Scheduler {
             }
         }
         Ok(convert::parse_sets(&rollcall_planning::patch::sets_to_wire(&fixes))?)
+    }
+}
+
+/// With dnf, a new package may make an installed one obsolete. The row then offers `NAME=VERSION`.
+fn successor_in(row: &v1::PackageUpdate) -> Option<(String, PendingPackage)> {
+    let (name, version) = row.offered.split_once('=')?;
+    parse_package_names(&[row.name.clone(), name.to_owned(), version.to_owned()]).ok()?;
+    let (offered, predecessor) = (vec![version.to_owned()], Some(row.name.clone()));
+    Some((name.to_owned(), PendingPackage { offered, predecessor, ..PendingPackage::default() }))
+}
+
+/// A scan names the obsolete package, and not its successor.
+fn add_waits_of_predecessors(offers: &mut Offers, pending: &BTreeMap<OfferKey, PendingPackage>) {
+    for (key, name) in pending.iter().filter_map(|(key, package)| Some((key, package.predecessor.clone()?))) {
+        if let Some(waiting) = offers.get(key).filter(|offer| offer.passed.is_none()).cloned() {
+            offers.entry(OfferKey { name, ..key.clone() }).or_insert(waiting);
+        }
     }
 }
 

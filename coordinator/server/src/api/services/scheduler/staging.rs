@@ -24,6 +24,15 @@ const MAX_VERSIONS: usize = 100_000;
 /// The versions on the machines that have answered, each with whether one of them uses it.
 type Found = BTreeMap<PatchedVersion, bool>;
 
+/// What a survey finds beside the versions.
+#[derive(Debug, Default)]
+pub(super) struct Survey {
+    /// A machine that is in service, and has not named its versions.
+    pub silent: Option<NodeName>,
+    /// The platforms and names of the packages whose phased update has not reached a machine.
+    pub phased: BTreeSet<(String, String)>,
+}
+
 impl Scheduler {
     /// Surveys the machines after each of their changes. It ends only with an error.
     pub(super) async fn watch_staging(&self, consensus: &Consensus, name: &UserName) -> Result<(), Status> {
@@ -34,7 +43,7 @@ impl Scheduler {
             sleep(pause).await;
             let state = consensus.state().state;
             let surveyed = changed_at(&state);
-            let silent = self.survey_staging(consensus, name).await?;
+            let silent = self.survey_staging(consensus, name).await?.silent;
             // An agent that is away or too old changes its record when that ends.
             let can_answer = |node: &&Node| node.session().is_some() && !node.ignores_staging();
             if let Some(node) = silent.and_then(|silent| state.node_named(&silent)).filter(can_answer) {
@@ -49,28 +58,28 @@ impl Scheduler {
         }
     }
 
-    /// Brings the record up to date. Returns a machine that is in service, and has not named its versions.
-    pub(super) async fn survey_staging(
-        &self,
-        consensus: &Consensus,
-        name: &UserName,
-    ) -> Result<Option<NodeName>, Status> {
+    /// Brings the record up to date.
+    pub(super) async fn survey_staging(&self, consensus: &Consensus, name: &UserName) -> Result<Survey, Status> {
         let state = consensus.state().state;
-        let Some(staging) = state.schedules().get(name) else { return Ok(None) };
+        let Some(staging) = state.schedules().get(name) else { return Ok(Survey::default()) };
         let (out, in_service): (Vec<&Node>, Vec<&Node>) =
             staging.staging_machines(&state).partition(|node| node.out.is_some());
         let asked = in_service.iter().filter(|node| node.session().is_some() && !node.ignores_staging());
         let installed = Some(v1::InstalledQuery { no_restart: staging.spec.patch.rules.not_restarted.clone() });
-        let query = v1::UpdatesQuery { security: true, installed, ..v1::UpdatesQuery::default() };
+        let query = v1::UpdatesQuery { installed, ..v1::UpdatesQuery::default() };
         let mut answers = self.await_scans(consensus, query, asked.map(|node| node.id).collect()).await?;
         let mut found = Found::new();
-        let mut silent = None;
+        let mut survey = Survey::default();
         for node in in_service {
             let list =
                 answers.remove(&node.id).and_then(|answer| answer.updates).filter(|list| !list.installed.is_empty());
             match list.zip(node.task_support.as_ref()) {
-                Some((list, support)) => add_versions(&mut found, list.installed, &support.platform),
-                None => silent = silent.or_else(|| Some(node.name.clone())),
+                Some((list, support)) => {
+                    let phased = list.packages.into_iter().filter(|row| row.status == "phased");
+                    survey.phased.extend(phased.map(|row| (support.platform.clone(), row.name)));
+                    add_versions(&mut found, list.installed, &support.platform);
+                }
+                None => survey.silent = survey.silent.or_else(|| Some(node.name.clone())),
             }
         }
         if found.len() > MAX_VERSIONS {
@@ -80,9 +89,9 @@ impl Scheduler {
         }
         let state = consensus.state().state;
         let Some(record) = state.schedules().get(name).and_then(|staging| staging.as_staging.as_ref()) else {
-            return Ok(silent);
+            return Ok(survey);
         };
-        let (present, gone) = changes_in(record, found, silent.is_none(), !out.is_empty());
+        let (present, gone) = changes_in(record, found, survey.silent.is_none(), !out.is_empty());
         let additions = present
             .chunks(MAX_IN_ENTRY)
             .map(|part| ScheduleVerb::NoteVersions { present: part.to_vec(), gone: Vec::new() });
@@ -93,7 +102,7 @@ impl Scheduler {
         for note in Vec::from_iter(additions.chain(removals)) {
             self.api.commit(Proposal::internal(note.on(name)), Instant::now() + WRITE_TIMEOUT).await?;
         }
-        Ok(silent)
+        Ok(survey)
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use futures::FutureExt as _;
 use rollcall_ident::{GroupName, NodeName, Revision, UserName};
 use rollcall_planning::Cluster as _;
-use rollcall_planning::upgrade::Lists;
+use rollcall_planning::upgrade::{Lists, WAIVED_AGE};
 use rollcall_proto::v1::{self, UpgradeVerdict};
 use rollcall_rollout::{
     Cause, GroupOutcome, GroupVerdict, PlannedUpgrade, Proposal, PutOff, Reason, RolloutStatus, Schedule,
@@ -89,9 +89,9 @@ impl ScheduledUpgrade<'_> {
             // The members may differ only in what they are offered, and that is hidden.
             Ok(Finding::NoUpgrade(GroupOutcome::UpToDate, _))
             | Err(PlanError::Refused(Refusal::NoCommonVersion { .. } | Refusal::MayBeBehind { .. }))
-                if let Some(wait) = host.staged.as_ref().and_then(StagedOffers::wait) =>
+                if let Some((outcome, why)) = host.staged.as_ref().and_then(StagedOffers::why_hidden) =>
             {
-                return Ok(Finding::NoUpgrade(GroupOutcome::Waiting, wait));
+                return Ok(Finding::NoUpgrade(outcome, why));
             }
             Ok(finding) => return Ok(finding),
             Err(PlanError::Refused(Refusal::NothingToTake(why))) => {
@@ -167,8 +167,7 @@ impl ScheduledUpgrade<'_> {
             ..Intent::default()
         };
         let lists = if only_catches_up { Lists::Present } else { Lists::Refreshed };
-        let Planned { plan, ready } =
-            plan::make(host, self.group, &intent, lists, host.caller.wall_time()).boxed().await?;
+        let Planned { plan, ready } = self.plan_with_least_waiver(host, &intent, lists).await?;
         let is_new = |ready: &Ready| {
             let target = &ready.upgrade.target;
             paused.is_none_or(|paused| target.version() != paused.target.version())
@@ -213,6 +212,21 @@ impl ScheduledUpgrade<'_> {
         Ok(Finding::Upgrade(Box::new((plan, ready))))
     }
 
+    /// A version that has its age goes before one that needs the waiver, as long as the sources have it.
+    async fn plan_with_least_waiver(&self, host: &Host, intent: &Intent, lists: Lists) -> Result<Planned, PlanError> {
+        let now = host.caller.wall_time();
+        let planned = plan::make(host, self.group, intent, lists, now).boxed().await?;
+        if !planned.plan.summary.ends_with(WAIVED_AGE) {
+            return Ok(planned);
+        }
+        let strict = Intent { waives_age_after: None, ..intent.clone() };
+        match plan::make(host, self.group, &strict, Lists::Present, now).boxed().await {
+            Ok(aged @ Planned { ready: Some(_), .. }) => Ok(aged),
+            Ok(_) | Err(PlanError::Refused(_)) => Ok(planned),
+            Err(error) => Err(error),
+        }
+    }
+
     /// A risk of a member's unit that the schedule does not accept. Without an answer, that is unknown.
     async fn risk_of_restart(&self, plan: &v1::UpgradePlan, host: &Host) -> Result<Option<String>, PlanError> {
         let query = v1::InventoryQuery { group: plan.group.clone(), risks: true, ..v1::InventoryQuery::default() };
@@ -236,8 +250,7 @@ impl ScheduledUpgrade<'_> {
             let packages = convert::package_plan(shared.plan.clone().unwrap_or_default())?;
             let mut nodes = shared.nodes.iter().filter_map(|name| state.node_named(&name.parse().ok()?));
             let objection = nodes.find_map(|node| {
-                let unstaged =
-                    || host.staged.as_ref().and(self.schedule.objection_of_staging(state, (group, node), &packages));
+                let unstaged = || host.staged.as_ref().and(self.schedule.objection_of_staging(state, node, &packages));
                 Some((
                     node.name.clone(),
                     self.schedule.spec.objection_to(state, group, node, &packages).or_else(unstaged)?,

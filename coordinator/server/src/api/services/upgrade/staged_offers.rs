@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use rollcall_ident::GroupName;
 use rollcall_planning::upgrade::WAIVED_AGE;
 use rollcall_proto::v1;
-use rollcall_rollout::{Offer, Schedule, State, is_same_version};
+use rollcall_rollout::{GroupOutcome, Offer, Schedule, State, is_same_version};
 
 /// What a follower's night has decided about the packages of one group.
 pub(super) struct StagedOffers {
@@ -38,11 +38,21 @@ impl StagedOffers {
     }
 
     /// Why the group does not get its newest versions, if any was hidden.
-    pub fn wait(&self) -> Option<String> {
+    pub fn why_hidden(&self) -> Option<(GroupOutcome, String)> {
         self.has_hidden_one.load(Ordering::Relaxed).then(|| {
             match self.own_offers().find_map(|offer| offer.wait.as_ref()) {
-                Some(wait) => format!("its updates wait, because {wait}"),
-                None => "its updates have not passed staging".to_owned(),
+                Some(wait) => (GroupOutcome::Waiting, format!("its updates wait, because {wait}")),
+                None if self.own_offers().next().is_some() => (
+                    GroupOutcome::Waiting,
+                    "its members are not offered the versions that have passed staging".to_owned(),
+                ),
+                None if self.schedule.spec.patch.rules.is_security_only => {
+                    (GroupOutcome::Withheld, "none of its packages has a security update".to_owned())
+                }
+                None => (
+                    GroupOutcome::Withheld,
+                    "its updates are excluded or held, or have appeared during the night".to_owned(),
+                ),
             }
         })
     }
