@@ -310,9 +310,9 @@ with_bad_kernels() {
     prepare_site m1
     start_guest
     run_kernel_cases kernel_that_panics_falls_back pinned_machine_gets_other_updates_and_reboots_into_its_old_kernel \
-        failed_kernel_is_missing_across_boots_and_becomes_overdue kernel_without_its_root_driver_falls_back \
-        kernel_without_a_network_falls_back emergency_mode_falls_back_after_the_check_of_a_disk \
-        kernel_without_the_service_falls_back grub_reboot_goes_before_the_pin_once next_kernel_is_kept
+        kernel_without_its_root_driver_falls_back kernel_without_a_network_falls_back \
+        emergency_mode_falls_back_after_the_check_of_a_disk kernel_without_the_service_falls_back \
+        grub_reboot_goes_before_the_pin_once failed_kernel_is_missing_across_boots_and_becomes_overdue next_kernel_is_kept
 }
 
 # with_power_cuts_and_people RELEASE…: five releases, the oldest first. m1 is the peer.
