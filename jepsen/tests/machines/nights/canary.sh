@@ -65,8 +65,8 @@ skip_half_of_the_window() {
     close_window_after_production
 }
 
-boot_m2_after_m1s_turn() {
-    eventually eval 'sleep 1; has_step ".node_name == \"m1\" and .phase == \"succeeded\""'
+boot_m2_during_the_patch() {
+    eventually eval 'sleep 1; has_step true'
     boot m2
 }
 
@@ -92,7 +92,7 @@ good_updates_arrive_a_night_later() {
     # m2 comes late, and gets none of the younger updates either. The canary lacks `report`.
     replace daily && offer shop front base
     shut_down m2
-    pass_night boot_m2_after_m1s_turn
+    pass_night boot_m2_during_the_patch
     canary_installs base daily front shop
     production_installs libstore report worker
     result_says 'untried*report'
@@ -160,10 +160,10 @@ bad_worker_stays_in_staging() {
     fix_arrives worker
 }
 
-# Nobody looks at the canary before the night. A person then takes it out, which leaves staging empty.
+# Nobody looks at the canary before the night. A person then takes it out, and an empty staging passes not even the untried `report`.
 bad_library_stays_in_staging() {
     local patch good=${newest[libstore]}
-    offer bad_libstore
+    offer bad_libstore report
     pass_night
     canary_installs libstore
     production_waits_as_planned
@@ -181,7 +181,13 @@ bad_library_stays_in_staging() {
     judge rollcall rollback $patch --yes
     canary_installs libstore=$good
 
-    fix_arrives libstore
+    offer libstore
+    pass_night
+    canary_installs libstore
+    production_installs report
+
+    pass_night
+    production_installs libstore
 }
 
 bad_service_stays_in_staging() {
@@ -191,11 +197,12 @@ bad_service_stays_in_staging() {
     canary_installs shop
     production_waits_as_planned
     fail_at_noon shop
-    eventually eval 'sleep 1; fails "shop.staging is * on $CANARY" rollcall upgrade shop --from shop.staging --dry-run'
+    eventually eval 'sleep 1; fails "shop.staging proves no version: it is not healthy" rollcall upgrade shop --from shop.staging --dry-run'
 
     pass_night close_window_after_production
     production_waits_because "shop.staging is * on $CANARY"
     judge rollcall rollback shop.staging --yes
+    judge rollcall rollout status shop.staging --watch --fail-on-pause
     canary_installs shop=$good
 
     fix_arrives shop
