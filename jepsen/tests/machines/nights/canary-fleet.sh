@@ -57,15 +57,14 @@ adopt_daemon() {
 }
 
 start_canary_fleet() {
-    local night=-1 machine packages=(worker libstore shop daily front base editor tool)
+    local night=-1 machine packages=(worker libstore shop cache daily front base editor tool)
     rm "$SITE"/apt/redis*.deb
     boot_with_packages $MACHINES
-    offer "${packages[@]}" report cache
+    offer "${packages[@]}" report
     on_each "$MACHINES" sh -ec 'echo "deb [trusted=yes] file:/srv/apt test-security/" >>/etc/apt/sources.list'
     install_from_debian "$MACHINES" "${packages[@]}"
     on_each "$MACHINES" sh -c 'apt-get install -qy ./rollcall-node_*.deb'
     install_from_debian "$PRODUCTION" report
-    install_from_debian "m2 $CANARY" cache
     install_from_debian m1 libfaketime
     cp "$SITE"/m1/usr/lib/*/faketime/libfaketimeMT.so.1 "$SITE/shared"
     on_each "$MACHINES" systemctl --quiet enable --now worker

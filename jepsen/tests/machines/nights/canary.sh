@@ -103,7 +103,7 @@ good_updates_arrive_a_night_later() {
     canary_installs base daily
     production_installs shop
 
-    # `cache` has a member in each schedule.
+    # `cache` has a member in each schedule. m1 has its package without being one, and follows the canary.
     replace daily
     pass_night
     canary_installs cache daily
@@ -115,7 +115,9 @@ good_updates_arrive_a_night_later() {
     replace daily && offer editor addon
     pass_night
     canary_installs addon daily editor
-    production_waits_as_planned
+    installs m1 cache
+    installs m2
+    result_is complete
 
     offer tool
     judge rollcall patch 'too*' --yes --parallel 3

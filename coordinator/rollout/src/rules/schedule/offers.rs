@@ -101,7 +101,7 @@ impl<'a> Following<'a> {
                 }
                 None if self.is_suspect(&key.name, &pending.offered[0]) => (WaitCause::Suspect, None),
                 None if pending.is_phased_in_staging => (WaitCause::Phased, None),
-                None => self.why_not_running(&offer, pending, &in_staging, patience > 0),
+                None => self.why_not_running(key, &offer, pending, &in_staging, patience > 0),
             }
         };
         offer.wait = Some(StagingWait { staging: self.name.clone(), cause, until, behind_since: offer.behind_since });
@@ -144,6 +144,7 @@ impl<'a> Following<'a> {
     /// update on offer.
     fn why_not_running(
         &self,
+        key: &OfferKey,
         offer: &Offer,
         pending: &PendingPackage,
         in_staging: &[(&String, Option<WallTime>)],
@@ -158,12 +159,21 @@ impl<'a> Following<'a> {
         let newest_offered_at = offer.first_offers.first().map_or(self.now, |(_, at)| *at);
         let offered_at = if is_ahead { newest_offered_at } else { offer.behind_since };
         let has_had_its_chance = self.staging.last_run().is_some_and(|run| run.occurrence.opens_at > offered_at);
-        let is_planned = !has_had_its_chance
+        let is_planned = (!has_had_its_chance || self.is_left_to_follower(key))
             && (has_patience || offer.passed.is_some())
             && self.staging.halt_in(self.state).is_none();
         let next_night = self.staging.next_opening(self.now).filter(|_| is_planned);
         let cause = if is_ahead && offer.passed.is_none() { WaitCause::Withdrawn } else { WaitCause::NotInstalled };
         (cause, next_night.map(|opens_at| WallTime(opens_at.0.saturating_add(self.min_age.0))))
+    }
+
+    /// Whether staging gets the package only through the follower's upgrade of a group that both share.
+    fn is_left_to_follower(&self, key: &OfferKey) -> bool {
+        let first = OfferKey { group: None, ..key.clone() };
+        let offers = self.follower.offers.range(first..);
+        let of_package = offers.take_while(|(other, _)| other.platform == key.platform && other.name == key.name);
+        let mut groups = of_package.filter_map(|(other, _)| self.state.groups.get(other.group.as_ref()?));
+        groups.any(|group| self.follower.spec.shares_with_staging(self.state, group))
     }
 
     /// Decides about a new package that one of `others` needs. The solver has chosen `planned`, and only it can tell which further
