@@ -219,7 +219,7 @@ impl UpdateReport {
         self.rows(|machine| machine.installed_places.iter().map(|place| (*place, None)).collect())
     }
 
-    fn rows(&self, places_of: fn(&MachineUpdates) -> Vec<(u32, Option<i64>)>) -> Vec<PackageRow<'_>> {
+    fn rows(&self, places_of: impl Fn(&MachineUpdates) -> Vec<(u32, Option<i64>)>) -> Vec<PackageRow<'_>> {
         let mut rows: Vec<_> =
             self.updates.iter().map(|update| PackageRow { update, nodes: Vec::new(), offered_since: None }).collect();
         for machine in &self.machines {

@@ -56,9 +56,9 @@ fn halts(state: &State, result: &OccurrenceResult) -> Vec<String> {
     patch.into_iter().chain(result.groups.iter().filter_map(of_group)).collect()
 }
 
-/// Names the machines that need a person, or else such a group.
+/// Names the machines that need a person, or else such a staging or group.
 fn call_for_help(state: &State, name: &UserName, result: &OccurrenceResult) -> Option<String> {
-    let is_of_machine = |reason: &LeftReason| !matches!(reason, LeftReason::Adopted { .. });
+    let is_of_machine = |reason: &LeftReason| !matches!(reason, LeftReason::Adopted { .. } | LeftReason::Staging(_));
     let urgent = || result.remainders.listed.iter().filter(|shared| shared.remainder.needs_person);
     let of_machines = || urgent().filter(|shared| is_of_machine(&shared.remainder.reason));
     let mut names = Vec::from_iter(of_machines().flat_map(|shared| &shared.nodes));
@@ -78,6 +78,9 @@ fn call_for_help(state: &State, name: &UserName, result: &OccurrenceResult) -> O
         let count =
             if is_partial { names.len().max(result.remainders.needing_person_count as usize) } else { names.len() };
         return Some(format!("{} {} your help", short_list(&names, count), if count == 1 { "needs" } else { "need" }));
+    }
+    if let Some(wait) = urgent().find_map(|shared| shared.remainder.reason.staging_wait()) {
+        return Some(format!("the machines of {} need your help", wait.staging));
     }
     let troubled = result.groups.iter().filter(|part| part.outcome.is_trouble() && !result.has_taken_back(part));
     let group = urgent().find_map(adopting_group).or(troubled.map(|part| &part.group).next())?;

@@ -214,7 +214,7 @@ impl Transition<'_> {
         for (key, offer) in
             schedule.offers.iter().filter(|(key, offer)| key.group.as_ref() == Some(group) && offer.passed.is_some())
         {
-            let wait = Some(dependency_wait(&staged.staging, schedule.offers.iter(), key, offer));
+            let wait = Some(dependency_wait(&staged.staging, schedule.offers.iter(), key));
             self.schedule_mut(name).offers.insert(key.clone(), Offer { wait, ..offer.clone() });
         }
         Ok(())

@@ -83,6 +83,10 @@ pub enum LeftReason {
 }
 
 impl LeftReason {
+    pub(crate) fn staging_wait(&self) -> Option<&super::StagingWait> {
+        if let Self::Staging(wait) = self { Some(wait) } else { None }
+    }
+
     /// Whether a group's upgrade can leave a machine for this reason.
     pub(super) fn may_be_of_upgrade(&self) -> bool {
         matches!(self, Self::NotUpgraded { .. } | Self::Failed | Self::Skipped(SkipCause::TakenBack))

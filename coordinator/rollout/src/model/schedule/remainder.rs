@@ -285,10 +285,14 @@ impl Remainders {
             ("has kept the old kernel on", self.fallback_count, ", because the new one has failed"),
             ("has not started the new kernel on", self.unbooted_count, ""),
             ("has put off a reboot, a restart or an update on", self.put_off_count - self.kernel_only_count, ""),
-            ("lets updates wait as planned on", self.waiting_count, ""),
         ];
         let clauses = clauses.into_iter().filter(|(_, count, _)| *count > 0);
-        clauses.map(|(words, count, cause)| format!("{words} {}{cause}", counted(count, "machine")))
+        let counts = clauses.map(|(words, count, cause)| format!("{words} {}{cause}", counted(count, "machine")));
+        self.listed
+            .iter()
+            .find_map(|shared| shared.remainder.reason.staging_wait()?.news_of_staging())
+            .into_iter()
+            .chain(counts)
     }
 }
 

@@ -232,6 +232,10 @@ impl OccurrenceResult {
             Some(upgrades) if self.left_group_count > 0 => clauses.extend([upgrades, self.summary_of_machines()]),
             _ => clauses.extend([self.summary_of_machines()].into_iter().chain(upgrades)),
         }
+        let waiting_count = Some(self.remainders.waiting_count).filter(|count| *count > 0);
+        clauses.extend(
+            waiting_count.map(|count| format!("lets updates wait as planned on {}", counted(count, "machine"))),
+        );
         clauses
     }
 
@@ -290,6 +294,9 @@ impl OccurrenceResult {
         match self.outcome {
             OccurrenceOutcome::Complete | OccurrenceOutcome::Incomplete if machine_count == 0 => {
                 "had no machine to patch".to_owned()
+            }
+            OccurrenceOutcome::Complete if self.remainders.waiting_count > 0 && patched_count == 0 => {
+                format!("had nothing due on {machines}")
             }
             OccurrenceOutcome::Complete if self.remainders.waiting_count > 0 => work,
             OccurrenceOutcome::Complete if patched_count == 0 => format!("had nothing to install on {machines}"),

@@ -106,8 +106,6 @@ pub struct StagingWait {
     pub cause: WaitCause,
     /// The end of a planned wait. Without one, a person may have to act.
     pub until: Option<WallTime>,
-    /// As in [`Offer`].
-    pub behind_since: WallTime,
 }
 
 /// What keeps a version from a follower's machines.
@@ -172,9 +170,21 @@ impl fmt::Display for StagingWait {
             WaitCause::Withdrawn => write!(f, "the sources no longer have the versions that {staging} runs"),
             WaitCause::Dependency => write!(f, "they need packages that still wait for {staging}"),
             WaitCause::Trouble(trouble) => write!(f, "{staging} is not well: {trouble}"),
-            WaitCause::Suspect => write!(f, "they have broken a machine of {staging}"),
+            WaitCause::Suspect => write!(f, "they are suspect, and have broken a machine of {staging}"),
             WaitCause::Phased => write!(f, "their phased update has not reached {staging}"),
         }?;
-        self.until.map_or(Ok(()), |until| write!(f, "; they wait until {}", in_words(until)))
+        let limit = if self.cause == WaitCause::Dependency { " at the latest" } else { "" };
+        self.until.map_or(Ok(()), |until| write!(f, "; they wait until {}{limit}", in_words(until)))
+    }
+}
+
+impl StagingWait {
+    /// What has happened to staging. It completes a sentence about the follower.
+    pub(crate) fn news_of_staging(&self) -> Option<String> {
+        match self.cause {
+            WaitCause::Trouble(_) => Some(format!("holds updates back, because {} is not well", self.staging)),
+            WaitCause::Suspect => Some(format!("holds back an update that has failed in {}", self.staging)),
+            _ => None,
+        }
     }
 }

@@ -9,8 +9,10 @@ use crate::model::concern::Subject;
 use crate::model::map::Map;
 use crate::model::schedule::{
     GroupOutcome, GroupPart, LeftReason, OccurrenceOutcome, OccurrenceResult, Remainder, RemainderKind, Schedule,
+    WaitCause,
 };
 use crate::model::state::{Node, Rollout, RolloutStatus, SkipCause, State, Step};
+use crate::model::task::Suspects;
 use crate::rules::concerns::problems::state_tells_problems;
 
 /// A remainder of a machine at the end of a night.
@@ -36,10 +38,14 @@ impl Leftover<'_> {
     /// Trouble that may pass needs a person once a second occurrence has had it.
     fn lasts(&self) -> bool {
         let Self { remainder, is_repeated, .. } = *self;
+        let awaits_decision = |suspects: &Suspects| {
+            !suspects.needs_nobody && remainder.updates.iter().any(|it| suspects.contains(&it.name, &it.version))
+        };
         match &remainder.reason {
-            LeftReason::Suspect => self.state.suspects_for(self.node).any(|(_, suspects)| {
-                !suspects.needs_nobody && remainder.updates.iter().any(|it| suspects.contains(&it.name, &it.version))
-            }),
+            LeftReason::Suspect => self.state.suspects_for(self.node).any(|(_, suspects)| awaits_decision(suspects)),
+            LeftReason::Staging(wait) if wait.cause == WaitCause::Suspect => {
+                is_repeated && self.state.suspects.values().any(awaits_decision)
+            }
             LeftReason::Skipped(SkipCause::TakenBack) => false,
             LeftReason::Skipped(SkipCause::Out) => self.node.out.as_ref().is_some_and(|out| out.until.is_none()),
             LeftReason::Skipped(SkipCause::Offline) => !self.schedule.is_finished_elsewhere(self.state, self.node),

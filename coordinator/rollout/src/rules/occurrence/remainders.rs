@@ -156,12 +156,13 @@ impl MachineFacts<'_> {
     ) -> LeftReason {
         let is_suspect =
             || self.state.suspects_for(self.node).any(|(_, suspects)| suspects.contains(&update.name, &update.version));
+        let wait = self.wait_for_staging(&update.name, obstacle.as_ref());
         match obstacle {
             Some(UpdateObstacle::Held) => LeftReason::Held,
             Some(UpdateObstacle::Excluded) => LeftReason::Excluded,
             Some(UpdateObstacle::Phased) => LeftReason::Phased,
+            _ if let Some(reason) = wait.filter(|_| *is_security || !is_suspect()) => reason,
             _ if is_suspect() => LeftReason::Suspect,
-            _ if let Some(reason) = self.wait_for_staging(&update.name, obstacle.as_ref()) => reason,
             // Like the next night, it waits for a newer version.
             Some(UpdateObstacle::Adopted(group)) if self.has_taken_back(group) => {
                 LeftReason::Adopted { group: group.clone(), outcome: Some(GroupOutcome::Waiting) }
@@ -199,7 +200,6 @@ impl MachineFacts<'_> {
         };
         let offer = self.schedule.offer_on(self.node, name, group).filter(|_| self.occurrence.staged.is_some())?;
         offer.wait.clone().filter(|_| !is_unfinished).map(|wait| match wait.cause {
-            WaitCause::Suspect => LeftReason::Suspect,
             WaitCause::Phased => LeftReason::Phased,
             _ => LeftReason::Staging(Box::new(wait)),
         })

@@ -12,6 +12,8 @@ use crate::rules::releases::package_order::is_surely_newer;
 /// BOUND: the versions of one package whose first offer the state keeps.
 const MAX_FIRST_OFFERS: usize = 8;
 
+const MINUTE: Millis = Millis::from_secs(60);
+
 /// What a follower's machines say about one package.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PendingPackage {
@@ -104,7 +106,9 @@ impl<'a> Following<'a> {
                 None => self.why_not_running(key, &offer, pending, &in_staging, patience > 0),
             }
         };
-        offer.wait = Some(StagingWait { staging: self.name.clone(), cause, until, behind_since: offer.behind_since });
+        // Waits that end in the same minute share one line of the result.
+        let until = until.map(|at| WallTime(at.0.div_ceil(MINUTE.0).saturating_mul(MINUTE.0)));
+        offer.wait = Some(StagingWait { staging: self.name.clone(), cause, until });
         offer
     }
 
@@ -218,13 +222,12 @@ pub fn dependency_wait<'a>(
     staging: &UserName,
     offers: impl Iterator<Item = (&'a OfferKey, &'a Offer)>,
     key: &OfferKey,
-    offer: &Offer,
 ) -> StagingWait {
     let waits = offers.filter(|(other, _)| other.platform == key.platform).filter_map(|(_, other)| other.wait.as_ref());
     let ends: Option<Vec<WallTime>> =
         waits.filter(|wait| wait.cause != WaitCause::Dependency).map(|wait| wait.until).collect();
     let until = ends.and_then(|ends| ends.into_iter().max());
-    StagingWait { staging: staging.clone(), cause: WaitCause::Dependency, until, behind_since: offer.behind_since }
+    StagingWait { staging: staging.clone(), cause: WaitCause::Dependency, until }
 }
 
 /// INVARIANT I-95: a version passes as tried only while staging runs it, and without a waiver only at its age.

@@ -289,7 +289,7 @@ fn mark_dependents(offers: &mut Offers, staging: &UserName, newest: &Plans, boun
     }
     for key in dependents {
         if let Some(offer) = offers.get(&key).filter(|offer| offer.passed.is_some()) {
-            let wait = Some(dependency_wait(staging, offers.iter(), &key, offer));
+            let wait = Some(dependency_wait(staging, offers.iter(), &key));
             offers.insert(key, Offer { wait, ..offer.clone() });
         }
     }
