@@ -13,7 +13,7 @@ const FILE: &str = "history.json";
 
 /// Who asks for an installation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Occasion {
+pub struct Requester {
     /// The rollout.
     pub rollout: String,
     /// The release to install.
@@ -23,7 +23,7 @@ pub struct Occasion {
 /// One installation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Entry {
-    pub occasion: Occasion,
+    pub occasion: Requester,
     /// Each `from` is a version that was completely installed.
     pub changes: Vec<Change>,
     pub is_complete: bool,
@@ -66,7 +66,7 @@ impl History {
     }
 
     /// Adds an installation. It continues the last one if that is unfinished or has the same occasion.
-    pub fn begin(&mut self, occasion: &Occasion, changes: &[Change]) {
+    pub fn begin(&mut self, occasion: &Requester, changes: &[Change]) {
         let earlier = self.entries.pop_if(|last| !last.is_complete || last.occasion == *occasion);
         let mut all = earlier.map(|entry| entry.changes).unwrap_or_default();
         for change in changes {
@@ -93,8 +93,8 @@ impl History {
 mod tests {
     use super::*;
 
-    fn occasion(rollout: &str, release: &str) -> Occasion {
-        Occasion { rollout: rollout.to_owned(), release: release.to_owned() }
+    fn occasion(rollout: &str, release: &str) -> Requester {
+        Requester { rollout: rollout.to_owned(), release: release.to_owned() }
     }
 
     fn change(name: &str, from: &str, to: &str) -> Change {

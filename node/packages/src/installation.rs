@@ -6,7 +6,7 @@ use rollcall_ident::StableSort as _;
 
 use crate::error::{Error, Result};
 use crate::evidence::{Baseline, or_log};
-use crate::history::{History, Occasion};
+use crate::history::{History, Requester};
 use crate::manager::{Installed, Lock};
 use crate::plan::{Change, Pin, Plan};
 use crate::planning::Planner;
@@ -98,7 +98,7 @@ impl Transactions {
     ///
     /// # Errors
     /// The cause.
-    pub fn go_back(&self, occasion: &Occasion, units: &GuardedUnits, _lock: &Lock) -> Result<()> {
+    pub fn go_back(&self, occasion: &Requester, units: &GuardedUnits, _lock: &Lock) -> Result<()> {
         let all = KeptInstallations::load(&self.folders.records)?;
         let Some(kept) = all.all.last().filter(|kept| kept.occasion() == *occasion) else { return Ok(()) };
         // ORDER: the record may exist only in the journal so far.

@@ -48,7 +48,7 @@ mod workload;
 pub use error::{Error, retry_while_busy};
 pub use evidence::Installation;
 pub use first_offers::FirstOffer;
-pub use history::Occasion;
+pub use history::Requester;
 pub use manager::{ConfigFile, Lock, Manager, Offer};
 pub use patch::{
     Adopted, CANCELLED_REBOOT_FILE, CheckTime, Coverage, LeftOut, Matter, Obstacle, Omission, PatchCheck, PatchPlan,

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use crate::history::Occasion;
+use crate::history::Requester;
 use crate::unit_guard::DirectCall;
 use crate::way_back::{Undone, Usage};
 
@@ -50,7 +50,7 @@ pub struct Wish {
     #[serde(default)]
     pub protected: Protected,
     /// The rollout and the release that ask.
-    pub occasion: Occasion,
+    pub occasion: Requester,
 }
 
 /// The units that the packages' scripts must not stop unannounced.
@@ -77,7 +77,7 @@ pub struct Change {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
     /// The rollout and the release that it is for.
-    pub occasion: Occasion,
+    pub occasion: Requester,
     /// The wanted packages, under the names that they have on this machine.
     pub pins: Vec<Pin>,
     /// The pins and the installed packages from the same sources first.

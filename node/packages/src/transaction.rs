@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result, retry_while_busy};
-use crate::history::{History, Occasion};
+use crate::history::{History, Requester};
 use crate::manager::{Installed, Lock, Manager, detect};
 use crate::plan::{Change, Pin, Plan, Protected, Request, Wanted, Wish};
 use crate::planning::{Planner, Solved, moved_groups};
@@ -86,7 +86,7 @@ impl Folders {
     ///
     /// # Errors
     /// The journal can't be read.
-    pub fn has_way_back_to(&self, packages: &[Wanted], occasion: &Occasion) -> Result<bool> {
+    pub fn has_way_back_to(&self, packages: &[Wanted], occasion: &Requester) -> Result<bool> {
         let kept = KeptInstallations::load(&self.records)?;
         let pins = packages.iter().flat_map(|it| it.names.iter().map(|name| Pin::new(name, &it.version)));
         Ok(kept.left_by(occasion).is_some() || kept.replacing(&pins.collect::<Vec<_>>()).is_some())

@@ -42,7 +42,7 @@ pub enum Asker {
     /// It waits for the agent's other work, so that it sees whole lists.
     Plan,
     /// It takes no lock, so that it delays nobody. It is repeated after each change.
-    Look,
+    Scan,
 }
 
 /// Passes the urgency of each security update on to the versions above it.

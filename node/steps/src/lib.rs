@@ -56,7 +56,7 @@ pub use policy::{Rerun, Settled, rerun_policy, settle};
 pub use recovery::{Cause, CrashPoint, Recovery, ServicePlan, ordered_recovery_table, recover, recovery_table};
 pub use report::{
     DownloadReport, Loss, MachineReport, PackageChange, PackagePlan, PrefetchOutcome, Report, ReportReply,
-    ServiceFacts, ServiceProgress, ServiceStatus, Setback, StepMilestone,
+    ServiceFacts, ServiceProgress, ServiceStatus, StepMilestone, UnfinishedHook,
 };
 pub use report_queue::ReportQueue;
 pub use sequence::{

@@ -72,12 +72,12 @@ pub struct ServiceProgress {
     /// The stage's hook has succeeded. From `Act` on: the service is not drained.
     pub is_done: bool,
     /// Why the stage's hook has not succeeded.
-    pub setback: Option<Setback>,
+    pub setback: Option<UnfinishedHook>,
 }
 
 /// The end of a hook that must be called again, or has failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Setback {
+pub struct UnfinishedHook {
     /// The hook.
     pub hook: Hook,
     /// How it ended, with its last line of output.

@@ -1,4 +1,4 @@
-//! The ids of keys and secrets, the names of people, and name patterns.
+//! The ids of keys and secrets, the names of people and schedules, and name patterns.
 
 use std::fmt;
 use std::str::FromStr;
@@ -49,38 +49,56 @@ hash! {
     SecretHash
 }
 
-/// The name of a person or a bearer key. Parsing makes it lower case, so that `Ann` and `ann` are one person.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
-pub struct UserName(Text);
+macro_rules! name {
+    ($(#[$doc:meta])* $name:ident, $what:literal) => {
+        $(#[$doc])*
+        #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+        pub struct $name(Text);
 
-impl UserName {
-    /// The name as text.
-    #[must_use]
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
+        impl $name {
+            /// The name as text.
+            #[must_use]
+            pub fn as_str(&self) -> &str {
+                &self.0
+            }
+        }
+
+        impl fmt::Display for $name {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.pad(&self.0)
+            }
+        }
+
+        impl FromStr for $name {
+            type Err = ParseError;
+
+            fn from_str(text: &str) -> Result<Self, ParseError> {
+                parse_name($what, text).map(Self)
+            }
+        }
+    };
 }
 
-impl fmt::Display for UserName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
-    }
+name! {
+    /// The name of a person or a bearer key. Parsing makes it lower case, so that `Ann` and `ann` are one person.
+    UserName, "user or key name"
 }
 
-impl FromStr for UserName {
-    type Err = ParseError;
+name! {
+    /// The name of a schedule. It has the form of a [`UserName`].
+    ScheduleName, "schedule name"
+}
 
-    fn from_str(text: &str) -> Result<Self, ParseError> {
-        let name = text.trim().to_ascii_lowercase();
-        let refuse = |expected| Err(ParseError::new("user or key name", text, expected));
-        if name.len() > 64 || !name.starts_with(|c: char| c.is_ascii_alphanumeric()) || !has_only(&name, "-_.@") {
-            return refuse("letters, digits, '-', '_', '.' and '@', at most 64, beginning with a letter or digit");
-        }
-        if name == "rollcall" {
-            return refuse("this name is reserved for the coordinator");
-        }
-        Ok(Self(name.as_str().into()))
+fn parse_name(what: &'static str, text: &str) -> Result<Text, ParseError> {
+    let name = text.trim().to_ascii_lowercase();
+    let refuse = |expected| Err(ParseError::new(what, text, expected));
+    if name.len() > 64 || !name.starts_with(|c: char| c.is_ascii_alphanumeric()) || !has_only(&name, "-_.@") {
+        return refuse("letters, digits, '-', '_', '.' and '@', at most 64, beginning with a letter or digit");
     }
+    if name == "rollcall" {
+        return refuse("this name is reserved for the coordinator");
+    }
+    Ok(name.as_str().into())
 }
 
 fn has_only(text: &str, punctuation: &str) -> bool {

@@ -47,7 +47,7 @@ mod version;
 mod written;
 
 pub use accepted::{Acceptance, Accepted};
-pub use access::{KeyId, Pattern, SecretHash, UserName};
+pub use access::{KeyId, Pattern, ScheduleName, SecretHash, UserName};
 pub use calendar::{Day, Days, Length, StartTime, Week};
 pub use cve::CveId;
 pub use databases::{has_database_pack, is_database};

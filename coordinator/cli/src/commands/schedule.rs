@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use rollcall_ident::{Feature, Length, Millis, Risk, UserName};
+use rollcall_ident::{Feature, Length, Millis, Risk, ScheduleName};
 use rollcall_proto::v1;
 
 use crate::commands::notify::settings::read_if_named;
@@ -53,7 +53,7 @@ The leader retries a failed ping for an hour, and `doctor` then names the failur
     #[command(after_help = "Example:\n  rollcall schedule list nightly")]
     List {
         /// Show this schedule in full
-        name: Option<UserName>,
+        name: Option<ScheduleName>,
         #[command(flatten)]
         read: ReadArgs,
     },
@@ -68,7 +68,7 @@ The leader retries a failed ping for an hour, and `doctor` then names the failur
 #[derive(Debug, Args)]
 pub struct NameArgs {
     /// The schedule
-    name: UserName,
+    name: ScheduleName,
     #[command(flatten)]
     write: WriteArgs,
 }
@@ -77,7 +77,7 @@ pub struct NameArgs {
 #[command(arg = job_timeout_arg("Time limit for the installation on one machine [default: 2h]"))]
 pub struct SetArgs {
     /// The schedule
-    name: UserName,
+    name: ScheduleName,
     #[command(flatten)]
     window: WindowArgs,
     #[command(flatten)]
@@ -99,7 +99,7 @@ pub struct SetArgs {
     overdue_after: Length,
     /// Install only the versions that this other schedule's machines run, and leave those machines out [default: keep it]
     #[arg(long, value_name = "SCHEDULE")]
-    follow: Option<UserName>,
+    follow: Option<ScheduleName>,
     /// How long a version must have run well there [default: 20h]
     #[arg(long, value_name = "DURATION")]
     min_age: Option<Millis>,
@@ -243,7 +243,7 @@ async fn preview(request: &v1::SetScheduleRequest, app: &App) -> Result<v1::Prev
     preview.await
 }
 
-async fn stored_spec(name: &UserName, app: &App) -> Result<Option<v1::ScheduleSpec>, Failure> {
+async fn stored_spec(name: &ScheduleName, app: &App) -> Result<Option<v1::ScheduleSpec>, Failure> {
     let request = v1::ListSchedulesRequest::default();
     let all = app.client.call(request, async |channel, it| schedules(channel).list(it).await).await?.schedules;
     Ok(all.into_iter().find(|schedule| schedule.name == name.as_str()).and_then(|schedule| schedule.spec))
@@ -263,7 +263,7 @@ fn obstacle_to_exclusive(spec: &v1::ScheduleSpec) -> Option<&'static str> {
     (!rules_of(spec).exclude.is_empty()).then_some("it excludes packages, and has no --exclusive")
 }
 
-async fn list(name: Option<UserName>, read: &ReadArgs, app: &App) -> Result<(), Failure> {
+async fn list(name: Option<ScheduleName>, read: &ReadArgs, app: &App) -> Result<(), Failure> {
     let list = crate::remote::schedules::fetch(name.as_ref(), read, app).await?;
     if name.is_some() { app.output.show(&ScheduleHistoryView(list)) } else { app.output.show(&list) }
 }

@@ -1,6 +1,6 @@
 //! Fetches schedules.
 
-use rollcall_ident::UserName;
+use rollcall_ident::ScheduleName;
 use rollcall_proto::v1;
 
 use crate::display::view::{List, ScheduleView};
@@ -10,7 +10,7 @@ use crate::remote::app::App;
 use crate::remote::client::{read_options, schedules};
 
 /// Fetches all schedules, or one with its results.
-pub async fn fetch(name: Option<&UserName>, read: &ReadArgs, app: &App) -> Result<List<ScheduleView>, Failure> {
+pub async fn fetch(name: Option<&ScheduleName>, read: &ReadArgs, app: &App) -> Result<List<ScheduleView>, Failure> {
     let name = name.map(ToString::to_string).unwrap_or_default();
     let request = v1::ListSchedulesRequest { name, options: read_options(read) };
     let response = app.client.call(request, async |channel, request| schedules(channel).list(request).await).await?;

@@ -13,7 +13,7 @@ mod members;
 mod moved_groups;
 mod planning;
 mod subject;
-mod wish;
+mod wanted_versions;
 
 pub use base::Base;
 pub use edition::{Edition, Edits};

@@ -4,10 +4,12 @@ use rollcall_ident::{GroupName, SettingChange};
 use rollcall_proto::v1::{self, Health, UpgradeVerdict};
 use rollcall_release::recipes::{Recipe, RecipeError};
 use rollcall_upgrades::Pin;
-use rollcall_upgrades::upgrade::{Choice, Decision, Excess, Facts, Group, Hops, Intent, Request, Survey, Wish};
+use rollcall_upgrades::upgrade::{
+    CheckedVersions, ChosenVersions, Excess, Facts, Group, Hops, Survey, VersionInputs, VersionOptions, WantedVersions,
+};
 
 use super::subject::is_present;
-use super::{Base, Edition, Edits, Subject, members, moved_groups, wish};
+use super::{Base, Edition, Edits, Subject, members, moved_groups, wanted_versions};
 use crate::{Cluster, Inspected, bare_release, hop_from_wire, package_version};
 
 /// Follows the versions in the summary of a night's upgrade that has not waited for their age.
@@ -36,7 +38,7 @@ pub struct Planning {
     /// The plan. It is complete if [`Self::is_up_to_date`].
     pub plan: v1::UpgradePlan,
     pub(super) group: Group,
-    pub(super) choice: Choice,
+    pub(super) choice: ChosenVersions,
     pub(super) is_version_named: bool,
     pub(super) related_groups: Vec<GroupName>,
     /// The question to the members about the group's packages.
@@ -49,7 +51,7 @@ impl Planning {
     /// Asks the members, and chooses the versions.
     pub async fn begin<C: Cluster>(
         base: Base,
-        intent: &Intent,
+        intent: &VersionOptions,
         edits: &Edits,
         lists: Lists,
         cluster: &C,
@@ -71,29 +73,31 @@ impl Planning {
         let current = present.settings.pins(survey.first_package_beside(&present.settings.extra_packages()));
         let package = edits.packages.first().unwrap_or(&current.own.package);
         let changes_settings = is_edited || edits.are_values_swapped;
-        let wish =
-            wish::resolve(intent, subject, changes_settings, (package, &current, survey.manager()), cluster).await?;
-        let mut versions = wish::version_settings(&wish, &recipe, survey.manager(), cluster).await?;
+        let wanted_versions =
+            wanted_versions::resolve(intent, subject, changes_settings, (package, &current, survey.manager()), cluster)
+                .await?;
+        let mut versions =
+            wanted_versions::version_settings(&wanted_versions, &recipe, survey.manager(), cluster).await?;
         versions.retain(|key, _| !edits.values.contains_key(key));
         recipe.set(&versions)?;
 
         let hops = hops_of(&base, &recipe, edits, package);
         let group = group.without_members_in_trouble(&hops, &current);
         let survey = group.survey(is_version_named)?;
-        let request = Request {
+        let request = VersionInputs {
             group: &group,
             survey: &survey,
             current: &current,
             packages: &edits.packages,
-            wish: &wish,
+            wanted_versions: &wanted_versions,
             changes_settings: is_edited || !versions.is_empty(),
         };
-        let decision = Decision::make(&Facts { request, hops: &hops, allows_one_way: intent.allows_one_way })?;
+        let decision = CheckedVersions::make(&Facts { request, hops: &hops, allows_one_way: intent.allows_one_way })?;
         warn_of(&base, &decision, &hops, cluster);
         let installed: Vec<_> = answers.iter().filter_map(|node| node.package(package)).collect();
         let version = package_version(&installed, &decision.choice.pins.own.version);
         let upgrade = v1::PackageUpgrade { version, named: decision.is_named };
-        let mut plan = outline(&base, &decision, &wish, &recipe);
+        let mut plan = outline(&base, &decision, &wanted_versions, &recipe);
         plan.members = Some(versions_of(&survey, package));
         let edition = edition_of(&base, recipe, &decision, edits)?;
         let changes = edition.iter().flat_map(|edition| present.changes_in(&edition.recipe));
@@ -173,7 +177,7 @@ fn hops_of(base: &Base, recipe: &Recipe, edits: &Edits, package: &str) -> Hops {
 fn edition_of(
     base: &Base,
     mut recipe: Recipe,
-    decision: &Decision,
+    decision: &CheckedVersions,
     edits: &Edits,
 ) -> Result<Option<Edition>, RecipeError> {
     let choice = &decision.choice;
@@ -201,7 +205,7 @@ fn excess_of_release(base: &Base, edition: Option<&Edition>) -> Option<Excess> {
     }
 }
 
-fn warn_of(base: &Base, decision: &Decision, hops: &Hops, cluster: &impl Cluster) {
+fn warn_of(base: &Base, decision: &CheckedVersions, hops: &Hops, cluster: &impl Cluster) {
     let choice = &decision.choice;
     if let Some(rollout) = &base.abandoned_rollout {
         cluster.note(&format!(
@@ -228,7 +232,12 @@ fn warn_of(base: &Base, decision: &Decision, hops: &Hops, cluster: &impl Cluster
 }
 
 /// The plan of a group that needs no rollout.
-fn outline(base: &Base, decision: &Decision, wish: &Wish, recipe: &Recipe) -> v1::UpgradePlan {
+fn outline(
+    base: &Base,
+    decision: &CheckedVersions,
+    wanted_versions: &WantedVersions,
+    recipe: &Recipe,
+) -> v1::UpgradePlan {
     let Subject { name, group, revision, .. } = &base.subject;
     let choice = &decision.choice;
     let pin = |Pin { package, version, platforms }| v1::PackagePin {
@@ -243,11 +252,20 @@ fn outline(base: &Base, decision: &Decision, wish: &Wish, recipe: &Recipe) -> v1
         verdict: if choice.may_be_installed { UpgradeVerdict::UpToDate } else { UpgradeVerdict::Waiting }.into(),
         target: base.release.ident.to_string(),
         pins: choice.pins.all().cloned().map(pin).collect(),
-        summary: choice.text() + if matches!(wish, Wish::Proven(proven) if proven.is_waived) { WAIVED_AGE } else { "" },
+        summary: choice.text()
+            + if matches!(wanted_versions, WantedVersions::Proven(proven) if proven.is_waived) {
+                WAIVED_AGE
+            } else {
+                ""
+            },
         one_way: decision.is_one_way,
         next: decision.next.clone().map(|next| next.0).unwrap_or_default(),
         can_finalize: !choice.moves.is_empty() && !recipe.pack().text("hooks/finalize").is_empty(),
-        from_group: if let Wish::Proven(proven) = wish { proven.group.clone() } else { String::new() },
+        from_group: if let WantedVersions::Proven(proven) = wanted_versions {
+            proven.group.clone()
+        } else {
+            String::new()
+        },
         skipped_nodes: group.left_out_nodes.clone(),
         away_nodes: away.map(|member| member.node_name.clone()).collect(),
         out_nodes: choice.out_and_behind.clone(),

@@ -1,6 +1,6 @@
 //! The words of the message about a night: who needs a person, what is new, and who still lacks what.
 
-use rollcall_ident::{GroupName, NodeName, RolloutId, StableSort as _, UserName};
+use rollcall_ident::{GroupName, NodeName, RolloutId, ScheduleName, StableSort as _};
 
 use crate::model::answer::NameList;
 use crate::model::concern::Subject;
@@ -18,7 +18,7 @@ const MAX_REPEATED: usize = 5;
 /// The clauses of its subject, the most urgent first. They begin with the `outages`.
 pub(crate) fn headline_of_night(
     state: &State,
-    schedule: &UserName,
+    schedule: &ScheduleName,
     result: &OccurrenceResult,
     outages: Vec<String>,
 ) -> Vec<String> {
@@ -57,7 +57,7 @@ fn halts(state: &State, result: &OccurrenceResult) -> Vec<String> {
 }
 
 /// Names the machines that need a person, or else such a staging or group.
-fn call_for_help(state: &State, name: &UserName, result: &OccurrenceResult) -> Option<String> {
+fn call_for_help(state: &State, name: &ScheduleName, result: &OccurrenceResult) -> Option<String> {
     let is_of_machine = |reason: &LeftReason| !matches!(reason, LeftReason::Adopted { .. } | LeftReason::Staging(_));
     let urgent = || result.remainders.listed.iter().filter(|shared| shared.remainder.needs_person);
     let of_machines = || urgent().filter(|shared| is_of_machine(&shared.remainder.reason));

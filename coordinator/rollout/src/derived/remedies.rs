@@ -1,6 +1,6 @@
 //! What a person can do about what an occurrence has left. Each command works in the present state.
 
-use rollcall_ident::{GroupName, RolloutId, UserName};
+use rollcall_ident::{GroupName, RolloutId, ScheduleName};
 
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::derived::explain::{advice_on, away_advice, release, task_advice, upgrade_advice};
@@ -22,7 +22,7 @@ const ORDINALS: [&str; 2] = ["second,", "third,"];
 const MAX_TROUBLES: usize = 8;
 
 /// The remedies for a result that needs a person: those for a pause first, then those for the machines and the groups.
-pub(crate) fn remedies_of_result(state: &State, name: &UserName, result: &OccurrenceResult) -> AdviceList {
+pub(crate) fn remedies_of_result(state: &State, name: &ScheduleName, result: &OccurrenceResult) -> AdviceList {
     if !result.needs_person {
         return AdviceList::default();
     }
@@ -106,7 +106,7 @@ fn removal_of_cause(subject: &str) -> AdviceList {
 }
 
 /// Empty if the reason itself is all that can be said.
-pub(crate) fn remedy(state: &State, name: &UserName, node: &Node, reason: &LeftReason) -> AdviceList {
+pub(crate) fn remedy(state: &State, name: &ScheduleName, node: &Node, reason: &LeftReason) -> AdviceList {
     let own = &node.name;
     let schedule = state.schedules.get(name);
     let options = schedule.map(|schedule| options_of_choice(&schedule.spec.patch.rules)).unwrap_or_default();
@@ -175,7 +175,7 @@ fn of_risk(node: &Node, PutOff { risk, remedy, .. }: &PutOff, patch: Option<Stri
         .or(Advice::manual(format!("add `--accept {risk}` to the schedule")))
 }
 
-fn of_wait(state: &State, name: &UserName, node: &Node, wait: &WaitingOn) -> AdviceList {
+fn of_wait(state: &State, name: &ScheduleName, node: &Node, wait: &WaitingOn) -> AdviceList {
     let named = wait.nodes();
     let mut lost = named.iter().filter_map(|other| state.node_named(other));
     // A machine that is lost in its turn keeps that, and with it the budgets of all others.
@@ -195,7 +195,7 @@ fn of_wait(state: &State, name: &UserName, node: &Node, wait: &WaitingOn) -> Adv
     }
 }
 
-fn of_absence(state: &State, name: &UserName, node: &Node) -> AdviceList {
+fn of_absence(state: &State, name: &ScheduleName, node: &Node) -> AdviceList {
     let schedule = state.schedules.get(name).filter(|_| !state.disruptions.contains_key(&node.id));
     let by_day = schedule.map(|schedule| {
         Advice::run_line(schedule_by_day(name, &schedule.spec, node))
@@ -206,7 +206,7 @@ fn of_absence(state: &State, name: &UserName, node: &Node) -> AdviceList {
 }
 
 /// The command for a second schedule that installs the same on this machine, on the same days and twelve hours apart.
-fn schedule_by_day(name: &UserName, spec: &ScheduleSpec, node: &Node) -> String {
+fn schedule_by_day(name: &ScheduleName, spec: &ScheduleSpec, node: &Node) -> String {
     let ScheduleSpec { window, patch, .. } = spec;
     let hour = (window.start_minute / 60 + 12) % 24;
     let mut line = format!(

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{Millis, NodeName, UserName, WallTime};
+use rollcall_ident::{Millis, NodeName, ScheduleName, WallTime};
 
 use crate::derived::staging::staging_obstacles;
 use crate::model::answer::NameList;
@@ -20,7 +20,7 @@ const WITH_SECURITY_SOURCE: [&str; 2] = ["debian-", "ubuntu-"];
 
 /// All warnings of this module.
 #[must_use]
-pub fn schedule_warnings(state: &State, name: &UserName, now: WallTime) -> Vec<String> {
+pub fn schedule_warnings(state: &State, name: &ScheduleName, now: WallTime) -> Vec<String> {
     let schedule = &state.schedules[name];
     let overlaps = overlaps(state, name).into_iter().map(|overlap| overlap.text);
     let of_machines = missing_sources(state, schedule).into_iter().chain(ended_support(state, schedule, now));
@@ -69,13 +69,13 @@ pub(crate) fn ended_support(state: &State, schedule: &Schedule, now: WallTime) -
 
 /// Another schedule that selects some of the same machines.
 pub(crate) struct Overlap {
-    pub other: UserName,
+    pub other: ScheduleName,
     pub text: String,
     /// One of the two does what the other leaves out.
     pub is_conflict: bool,
 }
 
-pub(crate) fn overlaps(state: &State, name: &UserName) -> Vec<Overlap> {
+pub(crate) fn overlaps(state: &State, name: &ScheduleName) -> Vec<Overlap> {
     let schedule = &state.schedules[name];
     let others = state.schedules.iter().filter(|(other, _)| *other != name);
     let overlaps = others.filter_map(|(other, its)| {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{ClusterTime, GroupName, Millis, NodeId, RolloutId, UserName};
+use rollcall_ident::{ClusterTime, GroupName, Millis, NodeId, RolloutId, ScheduleName, UserName};
 
 use crate::model::log::Stamp;
 use crate::model::map::boxed_keys;
@@ -27,7 +27,7 @@ boxed_keys!(Subject);
 impl Subject {
     /// The schedule that it is about.
     #[must_use]
-    pub fn schedule(&self) -> Option<&UserName> {
+    pub fn schedule(&self) -> Option<&ScheduleName> {
         if let Self::Problem(key) = self { key.schedule() } else { None }
     }
 }

@@ -4,7 +4,7 @@
 use std::fmt;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{ClusterTime, GroupName, Millis, NodeId, UserName};
+use rollcall_ident::{ClusterTime, GroupName, Millis, NodeId, ScheduleName};
 
 use crate::model::map::boxed_keys;
 use crate::model::problem_subject::ProblemSubject;
@@ -133,7 +133,7 @@ impl ProblemKey {
     }
 
     /// The schedule that it is about.
-    pub(crate) fn schedule(&self) -> Option<&UserName> {
+    pub(crate) fn schedule(&self) -> Option<&ScheduleName> {
         if let ProblemSubject::Schedule(name) = &self.subject { Some(name) } else { None }
     }
 }

@@ -7,7 +7,7 @@ use bincode::de::Decoder;
 use bincode::enc::Encoder;
 use bincode::error::{DecodeError, EncodeError};
 use bincode::{Decode, Encode};
-use rollcall_ident::{GroupName, NodeName, PeerId, RolloutId, UserName};
+use rollcall_ident::{GroupName, NodeName, PeerId, RolloutId, ScheduleName, UserName};
 
 /// FORMAT: it is stored and ordered as the text that the API shows, such as `peer 5`. So a problem has the same key at
 /// every feature level.
@@ -19,7 +19,7 @@ pub enum ProblemSubject {
     Group(GroupName),
     Rollout(RolloutId),
     Node(NodeName),
-    Schedule(UserName),
+    Schedule(ScheduleName),
     Receiver(UserName),
     /// Something that no rule asks about, such as `store`.
     Other(String),

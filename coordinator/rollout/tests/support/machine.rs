@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rollcall_ident::{Digest, Fence, GroupName, NodeId, ReleaseIdent, Revision, SessionEpoch};
 use rollcall_rollout::{FetchFacts, Health, Instance, ServiceFacts, Stage};
 
-use super::agent::{Agent, Setback};
+use super::agent::{Agent, HookFault};
 
 /// A machine's actual state. The replicated state has only what was reported.
 #[derive(Debug, Clone)]
@@ -61,11 +61,11 @@ pub struct Service {
     /// It outlasts its `stop_timeout`, and is killed.
     pub stops_slowly: bool,
     /// The hook that does not succeed when it is called.
-    pub bad_hook: Option<(Stage, Setback)>,
+    pub bad_hook: Option<(Stage, HookFault)>,
     /// The last `ready-to-update` or `drain` that succeeded.
     pub passed: Option<(Fence, Stage)>,
     /// How the last call of a hook ended, unless it succeeded.
-    pub setback: Option<(Fence, Stage, Setback)>,
+    pub setback: Option<(Fence, Stage, HookFault)>,
 }
 
 impl Service {

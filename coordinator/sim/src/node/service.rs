@@ -7,7 +7,7 @@ use std::time::Duration;
 use rollcall_ident::{BootId, Digest, Fence, GroupName, ReleaseIdent};
 use rollcall_steps::{
     CheckedSwap, Event, FailureReason, GroupOrders, Health, Hook, Member, Milestone, PrefetchFor, PrefetchOutcome,
-    Report, ServicePlan, ServiceState, ServiceStatus, Setback, StepMilestone, StepOpened, StepState,
+    Report, ServicePlan, ServiceState, ServiceStatus, StepMilestone, StepOpened, StepState, UnfinishedHook,
 };
 use tokio::sync::{Mutex, Notify, watch};
 use tokio::task::spawn_local;
@@ -183,7 +183,7 @@ impl Service {
     /// Publishes how a hook that may be called again has ended.
     pub fn publish_setback(&self, hook: Hook, exit: Exit) {
         let failure = (exit != Exit::Again).then_some(FailureReason::HookFailed);
-        let setback = (exit != Exit::Ok).then(|| Setback { hook, text: format!("{exit:?}"), failure });
+        let setback = (exit != Exit::Ok).then(|| UnfinishedHook { hook, text: format!("{exit:?}"), failure });
         self.agent.change(|sequence| sequence.members[self.index].setback = setback);
         let is_own = self.open_step().is_some_and(|step| !step.opened.reason.is_passive());
         let refuses = is_own && exit == Exit::Again && hook != Hook::Undrain;

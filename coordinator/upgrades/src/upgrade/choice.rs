@@ -11,7 +11,7 @@ use crate::{Inventory, Manager, NodeTexts, Pin, Pins, Refusal, ident_version};
 
 /// Which versions a command asks for.
 #[derive(Debug, Clone)]
-pub enum Wish {
+pub enum WantedVersions {
     /// The newest that all members of a platform are offered.
     Newest,
     /// One that a person names. It may be a lower one.
@@ -29,7 +29,7 @@ pub enum Wish {
 
 /// What a choice depends on.
 #[derive(Debug, Clone, Copy)]
-pub struct Request<'a> {
+pub struct VersionInputs<'a> {
     /// The group.
     pub group: &'a Group,
     /// Its members whose inventories count.
@@ -39,7 +39,7 @@ pub struct Request<'a> {
     /// The packages that replace those of `current`, the service's own first. Empty keeps them.
     pub packages: &'a [String],
     /// Which versions to take.
-    pub wish: &'a Wish,
+    pub wanted_versions: &'a WantedVersions,
     /// Whether the command changes a setting.
     pub changes_settings: bool,
 }
@@ -57,7 +57,7 @@ pub struct Move {
 
 /// The versions of an upgrade.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Choice {
+pub struct ChosenVersions {
     /// What the group is to run.
     pub pins: Pins,
     /// The versions that some machine lacks.
@@ -82,12 +82,12 @@ pub struct Choice {
     pub manager: Manager,
 }
 
-impl Choice {
+impl ChosenVersions {
     /// Chooses the versions.
     ///
     /// # Errors
     /// The members can't all get such versions. Or nothing would change, and a newer version may exist.
-    pub fn make(request: &Request<'_>) -> Result<Self, Refusal> {
+    pub fn make(request: &VersionInputs<'_>) -> Result<Self, Refusal> {
         let platforms = Platforms::of(request);
         let named: Vec<String> = match request.packages {
             [] => request.current.all().map(|pin| pin.package.clone()).collect(),
@@ -96,9 +96,11 @@ impl Choice {
         let mut doubts = NodeTexts::default();
         let extra = [&named[1..], &unit_packages(request.survey, &named, &mut doubts)].concat();
         let pins = platforms.choose(&named[0], &extra)?;
-        match request.wish {
-            Wish::Newest => pins.all().for_each(|pin| platforms.add_doubts(pin, &mut doubts)),
-            Wish::Named { .. } | Wish::Proven(_) | Wish::Kept => doubts = NodeTexts::default(),
+        match request.wanted_versions {
+            WantedVersions::Newest => pins.all().for_each(|pin| platforms.add_doubts(pin, &mut doubts)),
+            WantedVersions::Named { .. } | WantedVersions::Proven(_) | WantedVersions::Kept => {
+                doubts = NodeTexts::default()
+            }
         }
         let moves = moves(request.survey, &pins);
         let is_changed = request.changes_settings || !named.iter().eq(request.current.all().map(|pin| &pin.package));
@@ -186,7 +188,7 @@ fn moves(survey: &Survey<'_>, pins: &Pins) -> BTreeSet<Move> {
 }
 
 /// A package behind a meta package needs no pin until it moves.
-fn is_pinned_already(request: &Request<'_>, pins: &Pins, moves: &BTreeSet<Move>) -> bool {
+fn is_pinned_already(request: &VersionInputs<'_>, pins: &Pins, moves: &BTreeSet<Move>) -> bool {
     let platforms = || request.survey.machines.iter().map(|machine| machine.inventory.platform.as_str());
     pins.all().all(|pin| match request.current.get(&pin.package) {
         Some(current) => platforms().all(|platform| current.version_on(platform) == pin.version_on(platform)),

@@ -1,24 +1,24 @@
 //! Chooses the versions of an upgrade within its pack's hops, and says whether they are only newer.
 
-use super::{Choice, Hops, Machine, Next, Request, Wish};
+use super::{ChosenVersions, Hops, Machine, Next, VersionInputs, WantedVersions};
 use crate::{Pin, Refusal};
 
 /// What a decision depends on.
 #[derive(Debug, Clone, Copy)]
 pub struct Facts<'a> {
     /// The group with all that its members are offered, and what the caller asks for.
-    pub request: Request<'a>,
+    pub request: VersionInputs<'a>,
     /// The rules of its pack.
     pub hops: &'a Hops,
-    /// As in [`super::Intent`].
+    /// As in [`super::VersionOptions`].
     pub allows_one_way: bool,
 }
 
 /// The versions that a group is to get.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Decision {
+pub struct CheckedVersions {
     /// The versions, and whether the group has them.
-    pub choice: Choice,
+    pub choice: ChosenVersions,
     /// A member takes a hop that has no way back.
     pub is_one_way: bool,
     /// The cluster's guard against downgrades must not judge the version.
@@ -45,24 +45,24 @@ pub enum Excess {
     OneWay,
 }
 
-impl Decision {
+impl CheckedVersions {
     /// Decides.
     ///
     /// # Errors
     /// The members can't all take such versions, or nothing would change although a newer version may exist.
     pub fn make(facts: &Facts<'_>) -> Result<Self, Refusal> {
         let Facts { request, hops, .. } = *facts;
-        let is_version_named = matches!(request.wish, Wish::Named { .. });
-        let is_newest = matches!(request.wish, Wish::Newest);
+        let is_version_named = matches!(request.wanted_versions, WantedVersions::Named { .. });
+        let is_newest = matches!(request.wanted_versions, WantedVersions::Newest);
         let has_consent = is_version_named || facts.allows_one_way;
         let choice = if is_newest {
             let group = &hops.reachable(request.group, has_consent);
             // A member that can't reach the group's own version makes the offers look uneven.
             let too_far_behind = || hops.check(request.survey, &request.current.own, true).err();
-            Choice::make(&Request { group, survey: &group.survey(false)?, ..request })
+            ChosenVersions::make(&VersionInputs { group, survey: &group.survey(false)?, ..request })
                 .map_err(|refusal| too_far_behind().unwrap_or(refusal))?
         } else {
-            Choice::make(&request)?
+            ChosenVersions::make(&request)?
         };
         let own = &choice.pins.own;
         let is_one_way = hops.check(request.survey, own, has_consent)?;
@@ -78,7 +78,7 @@ impl Decision {
     }
 }
 
-fn excess_of(request: &Request<'_>, choice: &Choice) -> Option<Excess> {
+fn excess_of(request: &VersionInputs<'_>, choice: &ChosenVersions) -> Option<Excess> {
     let keeps_packages = request.current.own.package == choice.pins.own.package
         && request.current.all().all(|pin| choice.pins.get(&pin.package).is_some());
     if !keeps_packages {

@@ -5,7 +5,7 @@ use std::fmt;
 
 use rollcall_ident::{Millis, ReleaseIdent};
 
-use super::{Choice, Group, Move};
+use super::{ChosenVersions, Group, Move};
 use crate::{Manager, Pins, Refusal, ident_version};
 
 /// The rollouts of some groups.
@@ -141,7 +141,13 @@ impl History {
     ///
     /// # Errors
     /// The refusal names the rollout.
-    pub fn check(&self, group: &Group, choice: &Choice, target: &ReleaseIdent, retry: Retry) -> Result<(), Refusal> {
+    pub fn check(
+        &self,
+        group: &Group,
+        choice: &ChosenVersions,
+        target: &ReleaseIdent,
+        retry: Retry,
+    ) -> Result<(), Refusal> {
         let (name, retry) = (group.name.clone(), Box::new(retry));
         let own = || self.records.iter().filter(|record| record.group == group.name);
         for record in own() {

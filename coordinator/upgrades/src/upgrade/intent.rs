@@ -4,7 +4,7 @@ use rollcall_ident::{GroupName, Millis};
 
 /// The options that choose the versions.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Intent {
+pub struct VersionOptions {
     /// A version of the service's package, or its beginning.
     pub to: Option<String>,
     /// The group whose versions to take, in place of the policy's.
@@ -27,7 +27,7 @@ pub struct Intent {
 
 /// Where the versions come from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Aim {
+pub enum VersionOrigin {
     /// The members' repositories.
     Newest,
     /// The caller.
@@ -38,19 +38,19 @@ pub enum Aim {
     Kept,
 }
 
-impl Intent {
+impl VersionOptions {
     /// `followed` and `min_age` are the policy's. A named version and a change of settings don't wait for the followed group.
     #[must_use]
-    pub fn aim(&self, followed: Option<GroupName>, min_age: Millis, changes_settings: bool) -> Aim {
+    pub fn origin(&self, followed: Option<GroupName>, min_age: Millis, changes_settings: bool) -> VersionOrigin {
         let min_age = self.min_age.unwrap_or(min_age);
         match (&self.from, &self.to, followed) {
-            _ if self.only_catches_up => Aim::Kept,
-            (Some(group), ..) => Aim::ProvenIn(group.clone(), min_age),
-            (None, Some(version), _) => Aim::Named(version.trim().to_owned()),
+            _ if self.only_catches_up => VersionOrigin::Kept,
+            (Some(group), ..) => VersionOrigin::ProvenIn(group.clone(), min_age),
+            (None, Some(version), _) => VersionOrigin::Named(version.trim().to_owned()),
             // The followed group has not tried the newest versions.
-            (None, None, Some(_)) if changes_settings => Aim::Kept,
-            (None, None, Some(group)) => Aim::ProvenIn(group, min_age),
-            (None, None, None) => Aim::Newest,
+            (None, None, Some(_)) if changes_settings => VersionOrigin::Kept,
+            (None, None, Some(group)) => VersionOrigin::ProvenIn(group, min_age),
+            (None, None, None) => VersionOrigin::Newest,
         }
     }
 }

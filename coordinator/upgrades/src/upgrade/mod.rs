@@ -1,8 +1,8 @@
 //! The decisions of `upgrade`, in their order:
 //!
 //! 1. [`UnfinishedTarget::is_abandoned`] says which release the upgrade builds on.
-//! 2. [`Intent::aim`] says where the versions come from.
-//! 3. [`Decision::make`] chooses them within the pack's hops, and says which rights they need.
+//! 2. [`VersionOptions::origin`] says where the versions come from.
+//! 3. [`CheckedVersions::make`] chooses them within the pack's hops, and says which rights they need.
 //! 4. [`History::check`] refuses what a timer must not decide.
 
 mod base;
@@ -18,11 +18,11 @@ mod trouble;
 mod versions;
 
 pub use base::UnfinishedTarget;
-pub use choice::{Choice, Move, Request, Wish};
-pub use decision::{Decision, Excess, Facts};
+pub use choice::{ChosenVersions, Move, VersionInputs, WantedVersions};
+pub use decision::{CheckedVersions, Excess, Facts};
 pub use group::{Group, Machine, Member, Survey};
 pub use history::{Fate, History, Proven, Record, Retry, Source, Status};
 pub use hops::{Hops, Next};
-pub use intent::{Aim, Intent};
+pub use intent::{VersionOptions, VersionOrigin};
 pub use order::Followed;
 pub use rollcall_ident::Hop;

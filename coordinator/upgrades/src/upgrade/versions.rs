@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 
 use super::offers::Offers;
-use super::{Machine, Proven, Request, Wish};
+use super::{Machine, Proven, VersionInputs, WantedVersions};
 use crate::{NodeTexts, Pin, Pins, Refusal};
 
 /// The machines that get the same versions, by their platform.
 pub(super) struct Platforms<'a> {
-    request: &'a Request<'a>,
+    request: &'a VersionInputs<'a>,
     machines: BTreeMap<&'a str, Vec<Machine<'a>>>,
 }
 
 impl<'a> Platforms<'a> {
-    pub fn of(request: &'a Request<'a>) -> Self {
+    pub fn of(request: &'a VersionInputs<'a>) -> Self {
         let mut machines = BTreeMap::<_, Vec<_>>::new();
         for machine in &request.survey.machines {
             machines.entry(machine.inventory.platform.as_str()).or_default().push(*machine);
@@ -21,7 +21,7 @@ impl<'a> Platforms<'a> {
         Self { request, machines }
     }
 
-    /// The versions that the wish means for the service's own package and the further ones.
+    /// The wanted versions of the service's own package and the further ones.
     pub fn choose(&self, own: &str, extra: &[String]) -> Result<Pins, Refusal> {
         let each = |choose: &dyn Fn(&str) -> Result<Pin, Refusal>| {
             Ok(Pins {
@@ -29,19 +29,19 @@ impl<'a> Platforms<'a> {
                 extra: extra.iter().map(|package| choose(package)).collect::<Result<_, _>>()?,
             })
         };
-        match self.request.wish {
-            Wish::Newest => each(&|package| self.newest(package)),
-            Wish::Kept => {
+        match self.request.wanted_versions {
+            WantedVersions::Newest => each(&|package| self.newest(package)),
+            WantedVersions::Kept => {
                 each(&|package| self.pin(package, |platform, offers| Ok(self.kept(package, platform, offers))))
             }
-            Wish::Proven(proven) => each(&|package| self.proven(package, package == own, proven)),
-            Wish::Named { version, .. } if self.is_named_somewhere(own, version)? => {
+            WantedVersions::Proven(proven) => each(&|package| self.proven(package, package == own, proven)),
+            WantedVersions::Named { version, .. } if self.is_named_somewhere(own, version)? => {
                 let chosen = self.named(own, version)?;
                 each(&|package| if package == own { Ok(chosen.clone()) } else { self.in_step(package, &chosen) })
             }
             // Repositories drop old versions, but each node keeps the one that it ran before.
-            Wish::Named { earlier: Some(earlier), .. } => Ok(earlier.clone()),
-            Wish::Named { version, earlier: None } => {
+            WantedVersions::Named { earlier: Some(earlier), .. } => Ok(earlier.clone()),
+            WantedVersions::Named { version, earlier: None } => {
                 if extra.iter().any(|package| self.is_named_somewhere(package, version) == Ok(true)) {
                     return each(&|package| self.named(package, version));
                 }
@@ -137,7 +137,7 @@ impl<'a> Platforms<'a> {
         package: &str,
         version_on: impl Fn(&str, &Offers<'a>) -> Result<&'a str, Refusal>,
     ) -> Result<Pin, Refusal> {
-        let Request { group, survey, current, .. } = self.request;
+        let VersionInputs { group, survey, current, .. } = self.request;
         let everywhere = self.everywhere(package)?;
         // A member that was not asked may be the only one of its platform.
         let keeps_platforms = survey.machines.len() < group.members.len();
@@ -157,7 +157,7 @@ impl<'a> Platforms<'a> {
     /// The members that keep their version, because only another platform has the named one.
     pub fn passed_over(&self, pin: &Pin) -> NodeTexts {
         let (package, mut texts) = (&pin.package, NodeTexts::default());
-        let Wish::Named { version: wanted, .. } = self.request.wish else { return texts };
+        let WantedVersions::Named { version: wanted, .. } = self.request.wanted_versions else { return texts };
         for (platform, machines) in
             self.machines.iter().filter(|_| self.is_named_somewhere(package, wanted) == Ok(true))
         {

@@ -1,6 +1,6 @@
 //! Which versions an upgrade takes, and when a group is up to date.
 
-use rollcall_upgrades::upgrade::{Proven, Wish};
+use rollcall_upgrades::upgrade::{Proven, WantedVersions};
 use rollcall_upgrades::{Manager, Refusal, Successor};
 
 use crate::support::{Case, DEBIAN_13, named, package, pins, release, words};
@@ -20,7 +20,7 @@ fn newest_version_of_all_members_is_chosen() {
 #[test]
 fn a_version_is_named_in_full_or_by_its_beginning() {
     let members = ["web 5:7.0.1-1 5:7.0.15-1+u1 5:7.0.15-1 / 5:6.2-1", "web 5:7.0.15-1 5:7.0.15-1+u1 / 5:6.2-1"];
-    let to = |version| Case { wish: named(version), ..Case::new("web=5:7.0.1-1", &members) };
+    let to = |version| Case { wanted_versions: named(version), ..Case::new("web=5:7.0.1-1", &members) };
     assert_eq!(to("7.0").outcome(), "web 5:7.0.15-1+u1");
     assert_eq!(to("7.0.15-1").outcome(), "web 5:7.0.15-1");
     assert_eq!(to("5:6.2-1").outcome(), "web 5:6.2-1");
@@ -32,16 +32,22 @@ fn a_version_is_named_in_full_or_by_its_beginning() {
 #[test]
 fn named_version_moves_the_packages_that_were_in_step_or_comes_from_an_earlier_release() {
     let case = Case::new("web=2 mod=2 other=7", &["web 2 / 1, mod 2 / 1, other 7 8 / 1"]);
-    assert_eq!(Case { wish: named("1"), ..case.clone() }.choose().unwrap().pins, pins("web=1 mod=1 other=7"));
-    assert_eq!(Case { wish: named("8"), ..case.clone() }.outcome(), "web 2 and other 8");
-    let wish = Wish::Named { version: "0".to_owned(), earlier: Some(pins("web=0 mod=0")) };
-    assert_eq!(Case { wish, ..case }.choose().unwrap().pins, pins("web=0 mod=0"));
+    assert_eq!(
+        Case { wanted_versions: named("1"), ..case.clone() }.choose().unwrap().pins,
+        pins("web=1 mod=1 other=7")
+    );
+    assert_eq!(Case { wanted_versions: named("8"), ..case.clone() }.outcome(), "web 2 and other 8");
+    let wanted_versions = WantedVersions::Named { version: "0".to_owned(), earlier: Some(pins("web=0 mod=0")) };
+    assert_eq!(Case { wanted_versions, ..case }.choose().unwrap().pins, pins("web=0 mod=0"));
 }
 
 #[test]
 fn named_version_brings_a_named_package_that_is_not_installed() {
-    let to =
-        |version, members| Case { wish: named(version), packages: words("web part"), ..Case::new("web=1", members) };
+    let to = |version, members| Case {
+        wanted_versions: named(version),
+        packages: words("web part"),
+        ..Case::new("web=1", members)
+    };
     assert_eq!(to("2", &["web 1 2", "web 1 2"]).outcome(), "web 2 and part 2");
     assert_eq!(to("2", &["web 2, part 2", "web 1 2"]).outcome(), "web 2 and part 2");
     assert!(matches!(to("1", &["web 1 2"]).choose(), Err(Refusal::PackageMissing(_))));
@@ -53,7 +59,7 @@ fn only_members_that_the_rollout_can_do_without_may_be_silent() {
     let mut case = Case::new("web=1", &["web 1 2", "web 1"]);
     case.disconnect(1);
     assert!(case.outcome().ends_with("are offered\n  m2: its agent is not connected"));
-    assert_eq!(Case { wish: named("2"), ..case.clone() }.outcome(), "web 2");
+    assert_eq!(Case { wanted_versions: named("2"), ..case.clone() }.outcome(), "web 2");
     case.group.members[1].is_out = true;
     assert_eq!(case.outcome(), "web 2");
     case.group.members[1].is_out = false;
@@ -71,7 +77,7 @@ fn unreadable_source_is_never_up_to_date() {
         case.outcome(),
         "web.default may lack a newer version\n  m2: can't read a source of mod: it has expired"
     );
-    assert_eq!(Case { wish: named("1"), ..case.clone() }.outcome(), "web 1", "the way back works");
+    assert_eq!(Case { wanted_versions: named("1"), ..case.clone() }.outcome(), "web 1", "the way back works");
 
     let repeated_option = Case { changes_settings: true, ..case.clone() }.choose().unwrap();
     assert!(matches!(repeated_option.check_without_rollout(&case.group), Err(Refusal::MayBeBehind { .. })));
@@ -137,7 +143,7 @@ fn each_platform_gets_its_own_version_and_the_highest_names_the_release() {
     let case = mixed_platforms();
     assert_eq!(case.outcome(), "web 9.2 on debian-12/amd64, 10.2 on debian-13/arm64");
     assert_eq!(case.choose().unwrap().pins.own.version, "10.2");
-    let only_one = Case { wish: named("9.2"), ..case };
+    let only_one = Case { wanted_versions: named("9.2"), ..case };
     assert_eq!(only_one.outcome(), "web 9.2 on debian-12/amd64, 10.1 on debian-13/arm64");
     let warnings = only_one.choose().unwrap().passed_over.to_string();
     assert_eq!(warnings, "\n  m2, m3: debian-13/arm64 has no web 9.2, so it stays at 10.1");
@@ -179,7 +185,7 @@ fn packages_can_change_without_a_new_version() {
 
 #[test]
 fn kept_versions_ignore_the_newer_offers() {
-    let case = Case { wish: Wish::Kept, ..Case::new("web=2 mod=1", &["web 2 4 3 / 1, mod 1 2"]) };
+    let case = Case { wanted_versions: WantedVersions::Kept, ..Case::new("web=2 mod=1", &["web 2 4 3 / 1, mod 1 2"]) };
     assert_eq!(case.choose().unwrap().pins, pins("web=2 mod=1"));
 }
 
@@ -193,7 +199,11 @@ fn another_groups_versions_are_taken_but_downgrade_nothing() {
             younger: None,
             is_waived: false,
         };
-        Case { wish: Wish::Proven(Box::new(proven)), ..Case::new("web=2 mod=1", &["web 2 4 3 / 1, mod 1 2"]) }.outcome()
+        Case {
+            wanted_versions: WantedVersions::Proven(Box::new(proven)),
+            ..Case::new("web=2 mod=1", &["web 2 4 3 / 1, mod 1 2"])
+        }
+        .outcome()
     };
     assert_eq!(from("web=3"), "web 3");
     assert_eq!(from("web=3 mod=2 more=1"), "web 3 and mod 2");

@@ -1,6 +1,8 @@
 //! Which rights an upgrade needs, and which release it builds on.
 
-use rollcall_upgrades::upgrade::{Decision, Excess, Facts, Hop, Hops, Request, UnfinishedTarget, Wish};
+use rollcall_upgrades::upgrade::{
+    CheckedVersions, Excess, Facts, Hop, Hops, UnfinishedTarget, VersionInputs, WantedVersions,
+};
 use rollcall_upgrades::{Refusal, Successor};
 
 use crate::support::{Case, named, pins, words};
@@ -12,11 +14,17 @@ fn hops() -> Hops {
     Hops { package: "web".to_owned(), rules: vec![hop("1", "2", false), hop("2", "3", true)], ..Hops::default() }
 }
 
-fn decide(case: &Case) -> Result<Decision, Refusal> {
-    let Case { group, current, packages, wish, .. } = case;
-    let request =
-        Request { group, survey: &group.survey(true).unwrap(), current, packages, wish, changes_settings: false };
-    Decision::make(&Facts { request, hops: &hops(), allows_one_way: true })
+fn decide(case: &Case) -> Result<CheckedVersions, Refusal> {
+    let Case { group, current, packages, wanted_versions, .. } = case;
+    let request = VersionInputs {
+        group,
+        survey: &group.survey(true).unwrap(),
+        current,
+        packages,
+        wanted_versions,
+        changes_settings: false,
+    };
+    CheckedVersions::make(&Facts { request, hops: &hops(), allows_one_way: true })
 }
 
 fn excess_of(case: &Case) -> Option<Excess> {
@@ -33,15 +41,15 @@ fn refusal_names_the_hop_of_a_member_that_is_too_far_behind() {
 fn only_newer_versions_of_the_same_packages_are_routine() {
     let plain = Case::new("web=1 lib=5", &["web 1 2, lib 5 6 / 4"]);
     assert_eq!(excess_of(&plain), None);
-    assert_eq!(excess_of(&Case { wish: named("2"), ..plain.clone() }), None);
+    assert_eq!(excess_of(&Case { wanted_versions: named("2"), ..plain.clone() }), None);
     assert_eq!(excess_of(&Case::new("web=2", &["web 2 3"])), Some(Excess::OneWay));
-    assert_eq!(excess_of(&Case { wish: named("4"), ..plain.clone() }), Some(Excess::Downgrade));
+    assert_eq!(excess_of(&Case { wanted_versions: named("4"), ..plain.clone() }), Some(Excess::Downgrade));
     let one_is_ahead = Case::new("web=1", &["web 1 1.2 1.1", "web 1.2 / 1.1"]);
-    assert_eq!(excess_of(&Case { wish: named("1.1"), ..one_is_ahead }), Some(Excess::Downgrade));
+    assert_eq!(excess_of(&Case { wanted_versions: named("1.1"), ..one_is_ahead }), Some(Excess::Downgrade));
 
     for stored in ["web=1.9 lib=5 other=1", "web=1.9"] {
-        let wish = Wish::Named { version: "1.9".to_owned(), earlier: Some(pins(stored)) };
-        assert_eq!(excess_of(&Case { wish, ..plain.clone() }), Some(Excess::OtherPackage), "{stored}");
+        let wanted_versions = WantedVersions::Named { version: "1.9".to_owned(), earlier: Some(pins(stored)) };
+        assert_eq!(excess_of(&Case { wanted_versions, ..plain.clone() }), Some(Excess::OtherPackage), "{stored}");
     }
     let mut obsolete = plain;
     obsolete.inventory(0).packages[0].successor = Some(Successor { name: "web2".to_owned(), version: "2".to_owned() });

@@ -2,7 +2,7 @@
 
 use proptest::collection::{btree_set, vec};
 use proptest::prelude::*;
-use rollcall_upgrades::upgrade::{Proven, Wish};
+use rollcall_upgrades::upgrade::{Proven, WantedVersions};
 use rollcall_upgrades::{Check, Installed};
 
 use crate::support::{Case, DEBIAN_12, DEBIAN_13, pins, release};
@@ -46,7 +46,7 @@ proptest! {
     fn no_member_goes_down_or_gets_what_it_is_not_offered(mut case in any_case(), from in prop::option::of(8..14_u32)) {
         if let Some(version) = from {
             let pins = pins(&format!("web={version}"));
-            case.wish = Wish::Proven(Box::new(Proven { group: "web.staging".to_owned(), release: release("0", 0), pins, younger: None, is_waived: false }));
+            case.wanted_versions = WantedVersions::Proven(Box::new(Proven { group: "web.staging".to_owned(), release: release("0", 0), pins, younger: None, is_waived: false }));
         }
         let Ok(choice) = case.choose() else { return Ok(()) };
         for (platform, package) in machines(&case) {

@@ -1,7 +1,7 @@
 //! Builds groups. The service's package is `web`.
 
 use rollcall_ident::ReleaseIdent;
-use rollcall_upgrades::upgrade::{Choice, Group, Member, Request, Wish};
+use rollcall_upgrades::upgrade::{ChosenVersions, Group, Member, VersionInputs, WantedVersions};
 use rollcall_upgrades::{Installed, Inventory, Manager, Pin, Pins, Refusal, ident_version};
 
 pub const DEBIAN_12: &str = "debian-12/amd64";
@@ -45,8 +45,8 @@ pub fn release(version: &str, number: usize) -> ReleaseIdent {
     format!("local/web/{}/202601010000{number:02}", ident_version(version)).parse().unwrap()
 }
 
-pub fn named(version: &str) -> Wish {
-    Wish::Named { version: version.to_owned(), earlier: None }
+pub fn named(version: &str) -> WantedVersions {
+    WantedVersions::Named { version: version.to_owned(), earlier: None }
 }
 
 /// A group and a command.
@@ -55,7 +55,7 @@ pub struct Case {
     pub group: Group,
     pub current: Pins,
     pub packages: Vec<String>,
-    pub wish: Wish,
+    pub wanted_versions: WantedVersions,
     pub changes_settings: bool,
 }
 
@@ -76,7 +76,7 @@ impl Case {
         });
         let members = members.collect();
         let group = Group { name: "web.default".to_owned(), target, members, ..Group::default() };
-        Self { group, current, packages: Vec::new(), wish: Wish::Newest, changes_settings: false }
+        Self { group, current, packages: Vec::new(), wanted_versions: WantedVersions::Newest, changes_settings: false }
     }
 
     pub fn inventory(&mut self, index: usize) -> &mut Inventory {
@@ -88,10 +88,17 @@ impl Case {
         self.group.members[index].answer = Err("its agent is not connected".to_owned());
     }
 
-    pub fn choose(&self) -> Result<Choice, Refusal> {
-        let Self { group, current, packages, wish, changes_settings } = self;
-        let survey = &group.survey(matches!(wish, Wish::Named { .. }))?;
-        Choice::make(&Request { group, survey, current, packages, wish, changes_settings: *changes_settings })
+    pub fn choose(&self) -> Result<ChosenVersions, Refusal> {
+        let Self { group, current, packages, wanted_versions, changes_settings } = self;
+        let survey = &group.survey(matches!(wanted_versions, WantedVersions::Named { .. }))?;
+        ChosenVersions::make(&VersionInputs {
+            group,
+            survey,
+            current,
+            packages,
+            wanted_versions,
+            changes_settings: *changes_settings,
+        })
     }
 
     /// The chosen versions, or the refusal.

@@ -11,8 +11,8 @@ use tokio::sync::watch;
 
 use crate::context::boot_watch::BootWatch;
 use crate::context::known_sites::KnownSites;
-use crate::context::look_timing::LookTiming;
 use crate::context::outbox::Outbox;
+use crate::context::scan_timing::ScanTiming;
 use crate::context::sequencer::Sequencer;
 use crate::host::systemd::{UnitName, UnitState};
 use crate::tools::metrics::Metrics;
@@ -71,8 +71,8 @@ pub struct NodeContext {
     pub sequencer: Sequencer,
     /// The sites that each turn asks.
     pub sites: KnownSites,
-    /// When the agent looks for pending updates.
-    pub look_timing: LookTiming,
+    /// When the agent scans for pending updates.
+    pub scan_timing: ScanTiming,
     /// The agent's metrics.
     pub metrics: Metrics,
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Mutex;
 
-use rollcall_packages::{Occasion, Staleness};
+use rollcall_packages::{Requester, Staleness};
 use rollcall_steps::{CheckedSwap, Instance, PackagePlan, ServiceFacts};
 use tokio::sync::watch;
 
@@ -10,7 +10,7 @@ use tokio::sync::watch;
 #[derive(Debug, Default)]
 pub struct PackageState {
     /// The plan that the cluster has heard last.
-    pub reported: Mutex<Option<(Occasion, PackagePlan)>>,
+    pub reported: Mutex<Option<(Requester, PackagePlan)>>,
     /// The processes that use replaced files.
     pub stale: watch::Sender<StaleView>,
     /// A release with the present packages and other hooks, which have passed their checks.

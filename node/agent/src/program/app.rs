@@ -96,7 +96,7 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
     let pending = PendingReporter::new(Arc::clone(&node), roster.services(), packages.clone());
     let router = Router::new(
         roster.services(),
-        Inspector::new(Arc::clone(&node), Arc::clone(&assignments), own_groups, layout.clone(), pending.looks()),
+        Inspector::new(Arc::clone(&node), Arc::clone(&assignments), own_groups, layout.clone(), pending.scans()),
         assignments,
         &layout,
     );
@@ -220,7 +220,7 @@ pub(super) fn unconnected_context(
         in_use: Mutex::default(),
         sequencer: Sequencer::new(boot_id),
         sites: Default::default(),
-        look_timing: Default::default(),
+        scan_timing: Default::default(),
         metrics: Metrics::default(),
     }
 }

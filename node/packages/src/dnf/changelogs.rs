@@ -60,7 +60,7 @@ impl Changelogs for Dnf {
         // dnf5 may refuse an id that no advisory has, so it lists all by their ids.
         let filter = if generation == Generation::Four { format!("--cves={id}") } else { "--with-cve".to_owned() };
         let listing =
-            list_upgrades(&[generation.without_excludes(), "updateinfo", "list", "--all", &filter], Asker::Look)?;
+            list_upgrades(&[generation.without_excludes(), "updateinfo", "list", "--all", &filter], Asker::Scan)?;
         let lines = listing.lines().filter(|line| generation == Generation::Four || id.is_named_in(line));
         let fixes: Vec<Build> = lines.filter_map(|line| fix_in(line, &self.architecture)).collect();
         if fixes.is_empty() {

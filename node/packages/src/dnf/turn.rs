@@ -1,6 +1,6 @@
 //! Keeps the agent's own runs of dnf from meeting at dnf's locks, which even a query takes.
 //!
-//! They take turns. A look in the background takes none: with dnf 4 it has a cache folder of its own, and with dnf5 it skips the lock.
+//! They take turns. A scan in the background takes none: with dnf 4 it has a cache folder of its own, and with dnf5 it skips the lock.
 
 use std::fs::{self, File};
 use std::os::unix::fs::{OpenOptionsExt as _, symlink};

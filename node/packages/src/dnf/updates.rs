@@ -29,9 +29,9 @@ const REBOOT_LIST_FOLDER: &str = "/etc/dnf/plugins/needs-restarting.d";
 /// Runs a query on the present lists.
 fn query(arguments: &[&str], asker: Asker) -> Result<Ended> {
     let arguments = [&["-q", "--cacheonly"], arguments].concat();
-    match (asker == Asker::Look).then(OwnCache::new).flatten() {
+    match (asker == Asker::Scan).then(OwnCache::new).flatten() {
         Some(cache) => run(&mut cache.dnf(&arguments)),
-        None if asker == Asker::Look && Generation::installed() == Generation::Five => {
+        None if asker == Asker::Scan && Generation::installed() == Generation::Five => {
             run(&mut dnf(locks::option_to_pass().into_iter().chain(arguments)))
         }
         None => run_dnf(&mut dnf(arguments)),
@@ -97,7 +97,7 @@ pub(super) fn updates(native: &str, asker: Asker) -> Result<Updates> {
 
 pub(super) fn has_source_for(name: &str) -> Result<bool> {
     let arguments = [Generation::installed().without_excludes(), "repoquery", "--qf", "found %{name}\n", name];
-    Ok(list_upgrades(&arguments, Asker::Look)?.lines().any(|line| line.starts_with("found ")))
+    Ok(list_upgrades(&arguments, Asker::Scan)?.lines().any(|line| line.starts_with("found ")))
 }
 
 fn full_version(build: &Build) -> String {
@@ -171,7 +171,7 @@ pub(super) fn last_refresh() -> Result<Option<SystemTime>> {
 
 /// The packages for which dnf asks for a reboot, now or after these changes. Without its plugin, there is no signal.
 pub(super) fn reboot_signal(changes: &[Change]) -> Result<Option<Vec<String>>> {
-    let ended = query(&["--disablerepo=*", "needs-restarting", "-r"], Asker::Look)?;
+    let ended = query(&["--disablerepo=*", "needs-restarting", "-r"], Asker::Scan)?;
     // It exits with 1 for a reboot and for a failure.
     let is_due = ended.says("Reboot is required");
     if !is_due && !ended.is_ok() {

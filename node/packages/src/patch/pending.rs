@@ -44,7 +44,7 @@ pub struct Pending {
     pub stale_units: Vec<String>,
     /// The units that need one, but must not get one.
     pub listed_units: Vec<String>,
-    /// One process of each such unit. Its end is a reason to look again.
+    /// One process of each such unit. Its end is a reason to scan again.
     pub processes: Vec<u32>,
     /// Why a reboot is due.
     pub reboot: Option<RebootCause>,
@@ -114,7 +114,7 @@ impl Pending {
     }
 }
 
-/// Looks at the machine. `folders` are those of its patches, which may owe restarts. `spared` are the patterns of the
+/// Scans the machine. `folders` are those of its patches, which may owe restarts. `spared` are the patterns of the
 /// units that its config spares.
 ///
 /// # Errors
@@ -124,7 +124,7 @@ pub fn pending(folders: &Folders, spared: &[String]) -> Result<Pending> {
     // ORDER: before all else, so that a change during the scan makes it outdated.
     let basis = ScanBasis::of(manager.as_ref(), folders)?;
     let installed = manager.installed()?;
-    let offers = manager.updates(&installed, Asker::Look)?;
+    let offers = manager.updates(&installed, Asker::Scan)?;
     let mut updates = newer_packages(manager.as_ref(), &installed, &offers)?;
     updates.extend(unfinished_packages(&installed, &updates));
     let processes = Processes::scan()?;
@@ -185,7 +185,7 @@ fn newer_packages(manager: &dyn Manager, installed: &Installed, offers: &Updates
         };
         versions_to_name(versions).into_iter().map(update).collect()
     };
-    let successors = manager.successors(Asker::Look)?;
+    let successors = manager.successors(Asker::Scan)?;
     let obsolete = successors.iter().filter(|(name, _)| !offers.contains_key(*name)).map(|(name, successor)| Update {
         name: name.clone(),
         installed: installed.version_of(name).cloned().unwrap_or_default(),

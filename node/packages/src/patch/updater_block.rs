@@ -16,7 +16,7 @@ const LEASE: &str = "/var/lib/rollcall-exclusive";
 /// It outlasts an outage over a weekend.
 const LEASE_TIME: Duration = Duration::from_hours(72);
 
-/// A younger lease stays, because each renewal causes a look at the pending updates.
+/// A younger lease stays, because each renewal causes a scan of the pending updates.
 const RENEWAL_AGE: Duration = Duration::from_hours(5);
 
 /// Each service, with the folder that shows its package manager. The updater itself may be installed later.

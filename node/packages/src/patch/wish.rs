@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::history::Occasion;
+use crate::history::Requester;
 use crate::plan::Pin;
 use crate::way_back::Breakage;
 
@@ -47,7 +47,7 @@ pub struct PatchWish {
     /// The patch that has broken the machine. What ran before that must run again.
     pub repairs: Option<String>,
     /// The rollout that asks. Its `release` may be empty.
-    pub occasion: Occasion,
+    pub occasion: Requester,
 }
 
 /// What a rollback takes back.

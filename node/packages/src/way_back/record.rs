@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::usage::Usage;
 use crate::error::Result;
-use crate::history::{History, Occasion};
+use crate::history::{History, Requester};
 use crate::manager::Installed;
 use crate::patch::boot_id;
 use crate::plan::{Change, Pin, Plan};
@@ -69,7 +69,7 @@ pub(crate) struct ConfigChange {
 pub(crate) struct Undone {
     /// The folder of its record.
     pub records: PathBuf,
-    pub occasion: Occasion,
+    pub occasion: Requester,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -82,8 +82,8 @@ pub(crate) struct KeptInstallations {
 }
 
 impl KeptInstallation {
-    pub fn occasion(&self) -> Occasion {
-        Occasion { rollout: self.rollout.clone(), release: self.release.clone() }
+    pub fn occasion(&self) -> Requester {
+        Requester { rollout: self.rollout.clone(), release: self.release.clone() }
     }
 }
 
@@ -120,7 +120,7 @@ impl KeptInstallations {
     }
 
     /// The last installation that the rollout of `occasion` has made for another release. `occasion` is then its rollback.
-    pub fn left_by(&self, occasion: &Occasion) -> Option<&KeptInstallation> {
+    pub fn left_by(&self, occasion: &Requester) -> Option<&KeptInstallation> {
         let latest = self.all.iter().rev().take_while(|kept| kept.rollout == occasion.rollout);
         latest.filter(|_| !occasion.rollout.is_empty()).find(|kept| kept.release != occasion.release)
     }
@@ -148,7 +148,7 @@ impl KeptInstallations {
         let earlier = self.take_continued(plan, history).filter(|kept| !kept.changes.is_empty());
         let begun_at = now.as_nanos().try_into().unwrap_or(u64::MAX);
         let mut kept = earlier.unwrap_or(KeptInstallation { begun_at, boot: boot_id()?, ..Default::default() });
-        Occasion { rollout: kept.rollout, release: kept.release } = plan.occasion.clone();
+        Requester { rollout: kept.rollout, release: kept.release } = plan.occasion.clone();
         for change in plan.changes.iter().filter(|change| change.from != change.to) {
             // A half-installed version is nothing to return to.
             let is_half_installed = installed.0.get(&change.name).is_some_and(|package| !package.is_complete);
@@ -199,7 +199,7 @@ impl KeptInstallations {
     }
 
     /// Drops from a group's installation what has gone back.
-    pub fn note_taken_back(&mut self, occasion: &Occasion, installed: &Installed) {
+    pub fn note_taken_back(&mut self, occasion: &Requester, installed: &Installed) {
         if let Some(kept) = self.all.iter_mut().rfind(|kept| kept.occasion() == *occasion) {
             kept.changes.retain(|change| !installed.is_done(&change.reversed()));
         }
@@ -213,7 +213,7 @@ fn in_journal(history: History) -> Vec<KeptInstallation> {
         let changes = Vec::from_iter(entry.changes.into_iter().filter(|change| change.from != change.to));
         // The journal does not say which packages were held.
         let held = changes.iter().map(|change| change.name.clone()).collect();
-        let Occasion { rollout, release } = entry.occasion;
+        let Requester { rollout, release } = entry.occasion;
         KeptInstallation { rollout, release, changes, held, ..KeptInstallation::default() }
     });
     kept.collect()
@@ -240,15 +240,15 @@ impl Folders {
 mod tests {
     use super::*;
 
-    fn occasion(rollout: &str, release: &str) -> Occasion {
-        Occasion { rollout: rollout.to_owned(), release: release.to_owned() }
+    fn occasion(rollout: &str, release: &str) -> Requester {
+        Requester { rollout: rollout.to_owned(), release: release.to_owned() }
     }
 
     fn change(name: &str, from: &str, to: &str) -> Change {
         Change { name: name.to_owned(), from: Some(from.to_owned()), to: Some(to.to_owned()) }
     }
 
-    fn note(kept: &mut KeptInstallations, occasion: Occasion, changes: &[Change], history: &History) {
+    fn note(kept: &mut KeptInstallations, occasion: Requester, changes: &[Change], history: &History) {
         let plan = Plan { occasion, changes: changes.to_vec(), ..Plan::default() };
         kept.note(&plan, history, &Installed::default()).unwrap();
     }

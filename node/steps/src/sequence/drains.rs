@@ -8,7 +8,7 @@
 use rollcall_ident::Fence;
 
 use super::{Member, Sequence, ServiceOrder, Stage};
-use crate::{Hook, Milestone, Reason, ServiceProgress, Setback, StepState, TaskLane};
+use crate::{Hook, Milestone, Reason, ServiceProgress, StepState, TaskLane, UnfinishedHook};
 
 /// A drain that the cluster has recorded, and of which the journal knows nothing.
 ///
@@ -78,7 +78,7 @@ impl Sequence {
     pub(super) fn progress_of(&self, member: &Member, order: ServiceOrder) -> ServiceProgress {
         let mut progress = member.progress(order);
         if let Some(obstacle) = self.obstacle_to_undrain(member).filter(|_| order.stage == Stage::Undrain) {
-            progress.setback = Some(Setback { hook: Hook::Undrain, text: obstacle.to_owned(), failure: None });
+            progress.setback = Some(UnfinishedHook { hook: Hook::Undrain, text: obstacle.to_owned(), failure: None });
         }
         progress
     }

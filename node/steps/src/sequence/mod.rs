@@ -24,7 +24,7 @@ use rollcall_ident::{BootId, Fence, GroupName, RolloutId};
 
 use crate::{
     Direction, Fences, Go, GroupOrders, Health, Hook, MachineReport, Milestone, OrderedStep, Phase, Reason,
-    RebootPermission, ServiceProgress, ServiceState, Setback, StepOpened, StepState, TaskAction, Tasks,
+    RebootPermission, ServiceProgress, ServiceState, StepOpened, StepState, TaskAction, Tasks, UnfinishedHook,
 };
 
 /// Everything that decides what the node's services do next.
@@ -58,7 +58,7 @@ pub struct Member {
     /// Its step is about to reboot the machine.
     pub needs_machine: bool,
     /// Why the hook that it is retrying has not succeeded.
-    pub setback: Option<Setback>,
+    pub setback: Option<UnfinishedHook>,
     /// The drains that its last check for commit point B has followed. See [`Sequence::check_due`].
     pub checked_after: Option<Drains>,
     /// The grant of the last [`LostDrain`] that this agent process has put into the journal.
@@ -99,10 +99,10 @@ impl Member {
     }
 
     /// How its `ready-to-update` or `drain` has failed under this grant.
-    fn failure(&self, fence: Fence) -> Option<Setback> {
+    fn failure(&self, fence: Fence) -> Option<UnfinishedHook> {
         let Milestone::Failed { phase, failure } = self.passive_step(fence)?.milestones.last()? else { return None };
         let hook = if *phase == Phase::Preparing { Hook::ReadyToUpdate } else { Hook::Drain };
-        Some(Setback { hook, text: failure.summary(), failure: Some(failure.reason) })
+        Some(UnfinishedHook { hook, text: failure.summary(), failure: Some(failure.reason) })
     }
 
     fn runs_hook(&self, order: ServiceOrder) -> bool {

@@ -9,7 +9,7 @@ use rollcall_ident::{GroupName, ReleaseIdent};
 use rollcall_planning::upgrade::{Base, Edits, Lists, NEEDS_UPLOAD, Planning, Subject};
 use rollcall_proto::v1;
 use rollcall_proto::v1::plan_upgrade_response::Kind;
-use rollcall_upgrades::upgrade::Intent;
+use rollcall_upgrades::upgrade::VersionOptions;
 
 use super::UpgradeArgs;
 use super::hook_swap::{self, Swap};
@@ -118,9 +118,15 @@ async fn edits_of(args: &UpgradeArgs, base: &Base, app: &App) -> Result<Edits, F
     })
 }
 
-fn intent_of(args: &UpgradeArgs) -> Intent {
+fn intent_of(args: &UpgradeArgs) -> VersionOptions {
     let allows_one_way = args.roll.consent.asks_a_person();
-    Intent { to: args.to.clone(), from: args.from.clone(), min_age: args.min_age, allows_one_way, ..Intent::default() }
+    VersionOptions {
+        to: args.to.clone(),
+        from: args.from.clone(),
+        min_age: args.min_age,
+        allows_one_way,
+        ..VersionOptions::default()
+    }
 }
 
 /// The other groups that go to the named version together with this one.
@@ -150,7 +156,7 @@ async fn at_peer(
     table: &mut VersionsTable<'_>,
     app: &App,
 ) -> Result<Planned, Failure> {
-    let Intent { to, from, min_age, allows_one_way, .. } = intent_of(args);
+    let VersionOptions { to, from, min_age, allows_one_way, .. } = intent_of(args);
     let request = v1::UpgradeRequest {
         group: name.to_string(),
         to,

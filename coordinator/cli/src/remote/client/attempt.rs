@@ -11,7 +11,7 @@ use super::Client;
 use super::call::Call;
 use super::request::ApiRequest;
 use super::services::LARGEST_ANSWER;
-use super::status::{AttemptError, Setback, classify};
+use super::status::{AttemptError, AttemptFailure, classify};
 use crate::input::transport::Transport;
 
 /// BOUND: the wait for a silent peer before the next one is tried.
@@ -34,13 +34,13 @@ impl<'a> Attempt<'a> {
         index: usize,
         remaining: Duration,
         request: &dyn ApiRequest,
-    ) -> Result<Self, Setback> {
+    ) -> Result<Self, AttemptFailure> {
         let has_another = client.peers.len() > 1 && !request.is_slow();
         let time_limit = if has_another { ATTEMPT_TIMEOUT } else { client.timeout }.min(remaining);
         let channel = match client.peers[index].connect(&client.transport, time_limit).await {
             Ok(channel) => channel,
-            Err(AttemptError::Fatal(failure)) => return Err(Setback::Final(failure)),
-            Err(error) => return Err(Setback::Retry(error)),
+            Err(AttemptError::Fatal(failure)) => return Err(AttemptFailure::Final(failure)),
+            Err(error) => return Err(AttemptFailure::Retry(error)),
         };
         let time_limit = if request.is_transfer() { Duration::MAX } else { time_limit };
         let mut headers = Request::new(());
@@ -56,9 +56,9 @@ impl<'a> Attempt<'a> {
     }
 
     /// Sends the request and waits for its response.
-    pub async fn send(self, call: &mut dyn Call) -> Result<(), Setback> {
+    pub async fn send(self, call: &mut dyn Call) -> Result<(), AttemptFailure> {
         let answer = tokio::time::timeout(self.time_limit, call.send(self.channel, self.metadata)).await;
-        let answer = answer.map_err(|_| Setback::Retry(AttemptError::Silent))?;
+        let answer = answer.map_err(|_| AttemptFailure::Retry(AttemptError::Silent))?;
         self.client.learn_peers(self.peer_index, answer.as_ref().unwrap_or_else(Status::metadata));
         answer.map(drop).map_err(classify)
     }

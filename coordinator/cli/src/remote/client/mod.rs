@@ -42,7 +42,7 @@ use call::{Call, TypedCall};
 use known_peers::KnownPeers;
 use request::ApiRequest;
 use retries::{LONGEST_BACKOFF, Retries};
-use status::{AttemptError, COMPACTED, Setback, classify};
+use status::{AttemptError, AttemptFailure, COMPACTED, classify};
 
 /// The delay before a broken stream is reopened.
 pub const RECONNECT_AFTER: Duration = Duration::from_millis(250);
@@ -163,7 +163,7 @@ impl Client {
                     retries.prefer_this_peer();
                     return Ok(());
                 }
-                Err(setback) => retries.go_on_after(setback, call.request()).await?,
+                Err(failed_attempt) => retries.go_on_after(failed_attempt, call.request()).await?,
             }
         }
     }
@@ -173,17 +173,17 @@ impl Client {
         loop {
             let answer = match Attempt::connect(self, 0, attempts.remaining(), call.request()).await {
                 Ok(attempt) => attempt.send(call).await,
-                Err(setback) => Err(setback),
+                Err(failed_attempt) => Err(failed_attempt),
             };
             let error = match answer {
                 Ok(()) => return Ok(()),
                 // No other peer is tried, so each refusal is final.
                 Err(
-                    Setback::Final(refusal)
-                    | Setback::Retry(AttemptError::Blank(refusal))
-                    | Setback::IdTooOld(_, refusal),
+                    AttemptFailure::Final(refusal)
+                    | AttemptFailure::Retry(AttemptError::Blank(refusal))
+                    | AttemptFailure::IdTooOld(_, refusal),
                 ) => return Err(refusal),
-                Err(Setback::Retry(error)) => error,
+                Err(AttemptFailure::Retry(error)) => error,
             };
             let is_certainly_unsent = matches!(error, AttemptError::Unreachable(_) | AttemptError::ConnectFailed(_));
             if is_certainly_unsent && !attempts.has_tried(0) {
@@ -261,10 +261,10 @@ pub fn has_no_leader(status: &Status) -> bool {
 /// Classifies a stream error. A refusal is final; `Ok` means that another peer should be tried.
 pub fn refusal_of_stream(status: Status) -> Result<(), Failure> {
     match classify(status) {
-        Setback::Final(refusal) | Setback::Retry(AttemptError::Blank(refusal)) | Setback::IdTooOld(_, refusal) => {
-            Err(refusal)
-        }
-        Setback::Retry(error) => {
+        AttemptFailure::Final(refusal)
+        | AttemptFailure::Retry(AttemptError::Blank(refusal))
+        | AttemptFailure::IdTooOld(_, refusal) => Err(refusal),
+        AttemptFailure::Retry(error) => {
             debug!(?error, "a stream broke");
             Ok(())
         }

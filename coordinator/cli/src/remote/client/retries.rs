@@ -8,7 +8,7 @@ use super::Client;
 use super::attempt::Attempt;
 use super::attempts::Attempts;
 use super::request::ApiRequest;
-use super::status::{AttemptError, Setback};
+use super::status::{AttemptError, AttemptFailure};
 use crate::input::failure::Failure;
 use crate::input::write::new_request_id;
 
@@ -49,7 +49,7 @@ impl<'a> Retries<'a> {
             self.attempt_started_at = Instant::now();
             match Attempt::connect(self.client, self.peer_index, self.attempts.remaining(), request).await {
                 Ok(attempt) => return Ok(attempt),
-                Err(setback) => self.go_on_after(setback, request).await?,
+                Err(failed_attempt) => self.go_on_after(failed_attempt, request).await?,
             }
         }
     }
@@ -60,8 +60,12 @@ impl<'a> Retries<'a> {
     }
 
     /// Moves to the next peer, after a pause if the round is over. Returns an error if the call ends here.
-    pub async fn go_on_after(&mut self, setback: Setback, request: &mut dyn ApiRequest) -> Result<(), Failure> {
-        self.note(setback, request)?;
+    pub async fn go_on_after(
+        &mut self,
+        failed_attempt: AttemptFailure,
+        request: &mut dyn ApiRequest,
+    ) -> Result<(), Failure> {
+        self.note(failed_attempt, request)?;
         if self.attempts.remaining().is_zero() {
             return Err(self.give_up(request));
         }
@@ -82,21 +86,21 @@ impl<'a> Retries<'a> {
         Ok(())
     }
 
-    fn note(&mut self, setback: Setback, request: &mut dyn ApiRequest) -> Result<(), Failure> {
-        match setback {
-            Setback::Final(failure) => {
+    fn note(&mut self, failed_attempt: AttemptFailure, request: &mut dyn ApiRequest) -> Result<(), Failure> {
+        match failed_attempt {
+            AttemptFailure::Final(failure) => {
                 self.prefer_this_peer();
                 return Err(failure);
             }
             // This machine's clock is behind. A new id is safe only if no earlier attempt can have been applied.
-            Setback::IdTooOld(leader_time, refusal) => match request.request_id() {
+            AttemptFailure::IdTooOld(leader_time, refusal) => match request.request_id() {
                 Some(id) if self.may_renew_id && !self.attempts.may_have_applied => {
                     *id = new_request_id(leader_time);
                     self.may_renew_id = false;
                 }
                 _ => return Err(refusal),
             },
-            Setback::Retry(error) => {
+            AttemptFailure::Retry(error) => {
                 debug!(peer = %self.client.peers[self.peer_index].address, ?error, "no answer");
                 let was_sending = request.is_transfer() && self.attempt_started_at.elapsed() > LONGEST_BACKOFF;
                 if was_sending && !matches!(error, AttemptError::Unreachable(_)) {

@@ -14,7 +14,7 @@ use crate::input::failure::Failure;
 pub const COMPACTED: &str = "compacted";
 
 /// Why an attempt at one peer has no response.
-pub enum Setback {
+pub enum AttemptFailure {
     /// The cluster's refusal, or another failure that no retry can change.
     Final(Failure),
     /// Another peer, or the same one later, may answer.
@@ -66,35 +66,37 @@ impl fmt::Display for AttemptError {
 }
 
 /// Classifies the status of a failed call.
-pub fn classify(status: Status) -> Setback {
+pub fn classify(status: Status) -> AttemptFailure {
     if let Some(error) = TrustError::find(&status) {
-        return Setback::Retry(AttemptError::Untrusted(error.clone()));
+        return AttemptFailure::Retry(AttemptError::Untrusted(error.clone()));
     }
     // Either side may report the deadline.
     if matches!(status.code(), Code::DeadlineExceeded | Code::Cancelled) {
-        return Setback::Retry(AttemptError::Silent);
+        return AttemptFailure::Retry(AttemptError::Silent);
     }
     // tonic reports a plain HTTP/2 answer and an HTTP/1 answer only by these texts.
     if status.message().ends_with("HTTP status code 404") || root_cause(&status).contains("frame with invalid size") {
-        return Setback::Retry(AttemptError::NotGrpc);
+        return AttemptFailure::Retry(AttemptError::NotGrpc);
     }
     // Only a status that was created locally, from a connection error, has a source.
     if status.source().is_some() {
-        return Setback::Retry(AttemptError::OutcomeUnknown(root_cause(&status)));
+        return AttemptFailure::Retry(AttemptError::OutcomeUnknown(root_cause(&status)));
     }
     let reason = status.get_details_error_info().map(|info| info.reason).unwrap_or_default();
     match (status.code(), snake_case(&reason).as_str()) {
-        (_, "unknown") => Setback::Retry(AttemptError::OutcomeUnknown(message_of(&status))),
+        (_, "unknown") => AttemptFailure::Retry(AttemptError::OutcomeUnknown(message_of(&status))),
         (_, "not_proposed" | "no_leader" | "not_confirmed") | (Code::Unavailable, "") => {
-            Setback::Retry(AttemptError::NoLeader(message_of(&status)))
+            AttemptFailure::Retry(AttemptError::NoLeader(message_of(&status)))
         }
-        (Code::Unavailable, _) => Setback::Retry(AttemptError::Unavailable(message_of(&status))),
-        (code, "not_initialized") => Setback::Retry(AttemptError::Blank(refusal(code, reason, message_of(&status)))),
+        (Code::Unavailable, _) => AttemptFailure::Retry(AttemptError::Unavailable(message_of(&status))),
+        (code, "not_initialized") => {
+            AttemptFailure::Retry(AttemptError::Blank(refusal(code, reason, message_of(&status))))
+        }
         (code, "request_too_old") if let Some(now) = leader_time(&status) => {
-            Setback::IdTooOld(now, refusal(code, reason, message_of(&status)))
+            AttemptFailure::IdTooOld(now, refusal(code, reason, message_of(&status)))
         }
-        (_, COMPACTED) => Setback::Final(compacted(&status, reason)),
-        (code, _) => Setback::Final(refusal(code, reason, message_of(&status))),
+        (_, COMPACTED) => AttemptFailure::Final(compacted(&status, reason)),
+        (code, _) => AttemptFailure::Final(refusal(code, reason, message_of(&status))),
     }
 }
 
@@ -181,7 +183,7 @@ mod tests {
 
     #[test]
     fn refusals_are_answers() {
-        let Setback::Final(failure) = classify(status(Code::FailedPrecondition, "BudgetExhausted")) else {
+        let AttemptFailure::Final(failure) = classify(status(Code::FailedPrecondition, "BudgetExhausted")) else {
             panic!("expected an answer");
         };
         assert_eq!(failure.to_string(), "refused: BudgetExhausted: why");
@@ -190,12 +192,15 @@ mod tests {
 
     #[test]
     fn unavailable_is_tried_elsewhere() {
-        assert!(matches!(classify(Status::unavailable("x")), Setback::Retry(AttemptError::NoLeader(_))));
+        assert!(matches!(classify(Status::unavailable("x")), AttemptFailure::Retry(AttemptError::NoLeader(_))));
         assert!(matches!(
             classify(status(Code::Unavailable, "NotProposed")),
-            Setback::Retry(AttemptError::NoLeader(_))
+            AttemptFailure::Retry(AttemptError::NoLeader(_))
         ));
-        assert!(matches!(classify(status(Code::Unknown, "unknown")), Setback::Retry(AttemptError::OutcomeUnknown(_))));
+        assert!(matches!(
+            classify(status(Code::Unknown, "unknown")),
+            AttemptFailure::Retry(AttemptError::OutcomeUnknown(_))
+        ));
     }
 
     #[test]

@@ -20,7 +20,7 @@ use crate::remote::app::App;
 use crate::remote::client::{refusal_of_stream, stores};
 
 /// Why one peer did not give the whole archive.
-enum Setback {
+enum DownloadFailure {
     Broken,
     Damaged,
 }
@@ -39,8 +39,8 @@ pub async fn download(app: &App, ident: &ReleaseIdent, file: &File) -> Result<v1
                 return Err(Failure::TimedOut(text.replacen("no peer answered", &format!("no peer sent {ident}"), 1)));
             }
             Err(failure) => return Err(failure),
-            Ok(Err(Setback::Broken)) => {}
-            Ok(Err(Setback::Damaged)) => {
+            Ok(Err(DownloadFailure::Broken)) => {}
+            Ok(Err(DownloadFailure::Damaged)) => {
                 is_damaged = true;
                 receiver.hasher.reset();
             }
@@ -74,14 +74,14 @@ struct Receiver<'a> {
 }
 
 impl Receiver<'_> {
-    async fn attempt(&mut self) -> Result<Result<v1::StoredRelease, Setback>, Failure> {
+    async fn attempt(&mut self) -> Result<Result<v1::StoredRelease, DownloadFailure>, Failure> {
         let request = v1::DownloadRequest { ident: self.ident.to_string(), offset: self.hasher.count() };
         let opened =
             self.app.client.call(request, async |channel, request| match stores(channel).download(request).await {
                 Err(status) if status.code() == Code::DataLoss => Ok(Response::new(None)),
                 opened => opened.map(|response| response.map(Some)),
             });
-        let Some(mut stream) = opened.await? else { return Ok(Err(Setback::Damaged)) };
+        let Some(mut stream) = opened.await? else { return Ok(Err(DownloadFailure::Damaged)) };
         let stored = match self.next(&mut stream).await? {
             Ok(Some(Kind::Stored(stored))) => stored,
             Ok(_) => return Err(Failure::incomplete_answer("the release's record")),
@@ -92,7 +92,7 @@ impl Receiver<'_> {
         loop {
             let chunk = match self.next(&mut stream).await? {
                 Ok(Some(Kind::Chunk(chunk))) if self.hasher.count() + chunk.len() as u64 <= stored.size_bytes => chunk,
-                Ok(Some(_)) => return Ok(Err(Setback::Damaged)),
+                Ok(Some(_)) => return Ok(Err(DownloadFailure::Damaged)),
                 Ok(None) => break,
                 Err(setback) => return Ok(Err(setback)),
             };
@@ -100,18 +100,22 @@ impl Receiver<'_> {
             self.hasher.update(&chunk);
             progress.set(self.hasher.count());
         }
-        Ok(if self.hasher.finalize().to_hex().as_str() == stored.digest { Ok(stored) } else { Err(Setback::Damaged) })
+        Ok(if self.hasher.finalize().to_hex().as_str() == stored.digest {
+            Ok(stored)
+        } else {
+            Err(DownloadFailure::Damaged)
+        })
     }
 
     async fn next(
         &self,
         stream: &mut Streaming<v1::DownloadResponse>,
-    ) -> Result<Result<Option<Kind>, Setback>, Failure> {
+    ) -> Result<Result<Option<Kind>, DownloadFailure>, Failure> {
         let message = timeout(stall_limit(self.app), stream.message()).await;
         match message.unwrap_or_else(|_| Err(Status::deadline_exceeded("the transfer stands still"))) {
             Ok(message) => Ok(Ok(message.and_then(|message| message.kind))),
-            Err(status) if status.code() == Code::DataLoss => Ok(Err(Setback::Damaged)),
-            Err(status) => refusal_of_stream(status).map(|()| Err(Setback::Broken)),
+            Err(status) if status.code() == Code::DataLoss => Ok(Err(DownloadFailure::Damaged)),
+            Err(status) => refusal_of_stream(status).map(|()| Err(DownloadFailure::Broken)),
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::rules::gates::alerts::{
 
 /// When the alerts are judged.
 #[derive(Clone, Copy)]
-enum Occasion<'a> {
+enum AlertCheck<'a> {
     /// An answer has brought the alerts with these keys. The others were judged before.
     NewAlerts(&'a [String]),
     EndOfWatch,
@@ -115,7 +115,7 @@ impl Transition<'_> {
             }
             Some(_) if answer_of(self.state, group).is_ok() && !self.state.has_failed(id) => {
                 // An alert that began while the rollout was paused for another failure has not been judged yet.
-                self.fail_by_alert(id, group, Occasion::EndOfWatch);
+                self.fail_by_alert(id, group, AlertCheck::EndOfWatch);
                 let rollout = &Of::table(self.state)[&id];
                 // After the last member, no gate is left that could hold the rollout.
                 let is_held = is_complete && failing_alert(self.state, rollout, group).is_some();
@@ -133,7 +133,7 @@ impl Transition<'_> {
     pub(super) fn fail_by_new_alerts(&mut self, name: &GroupName, keys: &[String]) {
         let of_group = self.state.groups[name].active_rollout;
         for id in of_group.into_iter().chain(self.state.open_tasks.keys().copied()).collect::<Vec<_>>() {
-            self.fail_by_alert(id, name, Occasion::NewAlerts(keys));
+            self.fail_by_alert(id, name, AlertCheck::NewAlerts(keys));
         }
     }
 
@@ -141,17 +141,17 @@ impl Transition<'_> {
     ///
     /// A rollout that has failed already does not fail again. The alert may be that of its broken member, and a second
     /// cause would keep `retry` from the repair.
-    fn fail_by_alert(&mut self, id: RolloutId, name: &GroupName, occasion: Occasion<'_>) {
+    fn fail_by_alert(&mut self, id: RolloutId, name: &GroupName, alert_check: AlertCheck<'_>) {
         let state = &*self.state;
         let culprit = match state.tasks.get(&id) {
-            Some(task) => culprit_of(state, task, name, occasion),
-            None => culprit_of(state, &state.rollouts[&id], name, occasion),
+            Some(task) => culprit_of(state, task, name, alert_check),
+            None => culprit_of(state, &state.rollouts[&id], name, alert_check),
         };
         let Some(alert) = culprit.filter(|_| !state.has_known_failure(id)).cloned() else { return };
         let why = Reason::from(Cause::AlertFires { alert: alert.to_string() });
         // The end of a watch asks again for as long as the alert fires.
         if std::mem::replace(&mut self.alerts_mut(id).failure, why.clone()) == why
-            && matches!(occasion, Occasion::EndOfWatch)
+            && matches!(alert_check, AlertCheck::EndOfWatch)
         {
             return;
         }
@@ -213,12 +213,12 @@ fn culprit_of<'a, Of: RolloutOf>(
     state: &'a State,
     rollout: &'a Rollout<Of>,
     name: &GroupName,
-    occasion: Occasion<'_>,
+    alert_check: AlertCheck<'_>,
 ) -> Option<&'a Alert> {
     let mut culprits = culprits(state, rollout).filter(|_| rollout.is_active() && rollout.going_back.is_none());
-    let is_judged = |suspect: &Suspect<'_>| match occasion {
-        Occasion::NewAlerts(keys) => keys.iter().any(|key| key == suspect.key),
-        Occasion::EndOfWatch => true,
+    let is_judged = |suspect: &Suspect<'_>| match alert_check {
+        AlertCheck::NewAlerts(keys) => keys.iter().any(|key| key == suspect.key),
+        AlertCheck::EndOfWatch => true,
     };
     culprits.find(|(group, suspect)| *group == name && is_judged(suspect)).map(|(_, suspect)| suspect.alert)
 }

@@ -15,7 +15,7 @@ mod standstills;
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{ClusterTime, Feature, GroupName, NodeId, RolloutId, UserName};
+use rollcall_ident::{ClusterTime, Feature, GroupName, NodeId, RolloutId, ScheduleName, UserName};
 
 use crate::apply::Transition;
 use crate::apply::concerns::conditions::ConditionSources;
@@ -44,7 +44,7 @@ pub(super) struct Sources {
     disruptions: Map<NodeId, Disruption>,
     deadlines: Agenda<ClusterTime, DeadlineKey>,
     problems: Map<ProblemKey, Problem>,
-    schedules: Map<UserName, Schedule>,
+    schedules: Map<ScheduleName, Schedule>,
     of_conditions: ConditionSources,
     state_tells_problems: bool,
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rollcall_ident::UserName;
+use rollcall_ident::ScheduleName;
 
 use crate::apply::Transition;
 use crate::apply::concerns::Sources;
@@ -14,7 +14,7 @@ use crate::rules::concerns::problems::schedule_needs_person;
 
 impl Transition<'_> {
     /// Fills the indexes for a result that is about to be recorded. Returns whether the schedule then has a concern.
-    pub(in crate::apply) fn take_needs_of(&mut self, name: &UserName, result: &OccurrenceResult) -> bool {
+    pub(in crate::apply) fn take_needs_of(&mut self, name: &ScheduleName, result: &OccurrenceResult) -> bool {
         let mut after = Schedule { running: None, ..self.state.schedules[name].clone() };
         after.results.push(Arc::new(result.clone()));
         if result.outcome.has_run() {
@@ -48,7 +48,7 @@ impl Transition<'_> {
             return;
         }
         let schedules = self.state.schedules.clone();
-        let has_new_run = |name: &UserName, schedule: &Schedule| {
+        let has_new_run = |name: &ScheduleName, schedule: &Schedule| {
             let revision_of_run = |schedule: &Schedule| schedule.last_run().map(|run| run.occurrence.revision);
             before.schedules.get(name).and_then(revision_of_run) != revision_of_run(schedule)
         };
@@ -69,12 +69,12 @@ impl Transition<'_> {
         }
     }
 
-    fn indexed_subjects(&self, name: &UserName) -> BTreeSet<Subject> {
+    fn indexed_subjects(&self, name: &ScheduleName) -> BTreeSet<Subject> {
         let schedule = &self.state.schedules[name];
         schedule.left_twice.keys().chain(schedule.in_need.keys()).cloned().collect()
     }
 
-    fn check_needs_again(&mut self, name: &UserName, subjects: &BTreeSet<Subject>) {
+    fn check_needs_again(&mut self, name: &ScheduleName, subjects: &BTreeSet<Subject>) {
         for subject in subjects {
             let schedule = &self.state.schedules[name];
             let was = (schedule.left_twice.contains_key(subject), schedule.in_need.contains_key(subject));

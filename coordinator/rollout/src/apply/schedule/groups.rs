@@ -1,6 +1,6 @@
 //! Starts the upgrades of an occurrence, and records how each of its groups stands.
 
-use rollcall_ident::{Feature, GroupName, Revision, RolloutId, UserName};
+use rollcall_ident::{Feature, GroupName, Revision, RolloutId, ScheduleName};
 
 use crate::apply::Transition;
 use crate::model::answer::{Rejection, Reply};
@@ -17,7 +17,7 @@ use crate::rules::work::patch_terms::patience_after;
 
 impl Transition<'_> {
     /// Makes the groups that the schedule upgrades due for a plan, unless the occurrence has started their upgrades.
-    pub(super) fn select_groups(&mut self, name: &UserName) {
+    pub(super) fn select_groups(&mut self, name: &ScheduleName) {
         let schedule = &self.state.schedules[name];
         let Some(running) = &schedule.running else { return };
         let selected = self.state.groups.values().filter(|group| schedule.upgrades(self.state, group));
@@ -29,7 +29,7 @@ impl Transition<'_> {
     /// INVARIANT I-77: an occurrence starts at most one upgrade of a group, and replaces only one that awaits a fix.
     fn expect_unplanned_group(
         &self,
-        name: &UserName,
+        name: &ScheduleName,
         occurrence: Revision,
         group: &GroupName,
     ) -> Result<(), Rejection> {
@@ -41,7 +41,7 @@ impl Transition<'_> {
 
     pub(super) fn note_group(
         &mut self,
-        name: &UserName,
+        name: &ScheduleName,
         occurrence: Revision,
         group: &GroupName,
         verdict: &GroupVerdict,
@@ -66,7 +66,7 @@ impl Transition<'_> {
 
     pub(super) fn start_scheduled_upgrade(
         &mut self,
-        name: &UserName,
+        name: &ScheduleName,
         planned: &PlannedUpgrade,
     ) -> Result<Reply, Rejection> {
         let PlannedUpgrade { occurrence, upgrade, versions, unplanned_nodes, verdict } = planned;
@@ -102,7 +102,7 @@ impl Transition<'_> {
         Ok(started)
     }
 
-    fn set_upgrade_terms(&mut self, name: &UserName, id: RolloutId) {
+    fn set_upgrade_terms(&mut self, name: &ScheduleName, id: RolloutId) {
         let spec = self.state.schedules[name].spec.clone();
         let setter_key = self.state.schedules[name].proof.key().filter(|_| self.state.has(Feature::PresentRights));
         let is_staged = spec.stages(&self.state.groups[&self.state.rollouts[&id].group]);
@@ -158,7 +158,7 @@ impl Transition<'_> {
     }
 
     /// Records the upgrades that have ended, and leaves a group without a plan at the end of the time, or for a pause.
-    pub(super) fn follow_groups(&mut self, name: &UserName) {
+    pub(super) fn follow_groups(&mut self, name: &ScheduleName) {
         let Some(running) = &self.state.schedules[name].running else { return };
         let is_over = running.is_over_at(self.now.wall_time);
         for part in running.groups.clone().values() {
@@ -190,7 +190,7 @@ impl Transition<'_> {
     }
 
     /// A group that takes another one's versions without a delay gets them in the same occurrence.
-    fn plan_followers_again(&mut self, name: &UserName, followed: &GroupName) {
+    fn plan_followers_again(&mut self, name: &ScheduleName, followed: &GroupName) {
         for part in self.running_mut(name).groups.clone().values().filter(|part| part.rollout.is_none()) {
             let policy = self.state.groups.get(&part.group).map(|group| &group.policy);
             if policy.is_some_and(|policy| policy.upgrade_from == followed.as_str() && policy.upgrade_min_age.0 == 0) {
@@ -200,7 +200,7 @@ impl Transition<'_> {
     }
 
     /// Lets the upgrades that are still active announce their own ends. Runs before their occurrence ends or is removed.
-    pub(super) fn detach_upgrades(&mut self, name: &UserName) {
+    pub(super) fn detach_upgrades(&mut self, name: &ScheduleName) {
         let upgrades = self.state.schedules[name].running.iter().flat_map(|running| running.upgrade_ids());
         let active: Vec<RolloutId> =
             upgrades.filter(|id| self.state.status_of(*id).is_some_and(|status| status.is_active())).collect();
@@ -212,7 +212,7 @@ impl Transition<'_> {
         }
     }
 
-    fn part_mut(&mut self, name: &UserName, group: &GroupName) -> &mut GroupPart {
+    fn part_mut(&mut self, name: &ScheduleName, group: &GroupName) -> &mut GroupPart {
         self.running_mut(name).groups.get_mut(group).expect("the caller looked it up")
     }
 }

@@ -10,7 +10,7 @@ mod upgrade_terms;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rollcall_ident::{Feature, NodeId, Revision, UserName, WallTime};
+use rollcall_ident::{Feature, NodeId, Revision, ScheduleName, WallTime};
 
 pub(super) use staging::StagingSources;
 
@@ -94,7 +94,7 @@ impl Transition<'_> {
         Ok(Reply::Done)
     }
 
-    fn set_schedule(&mut self, name: &UserName, spec: &Arc<ScheduleSpec>) -> Result<(), ScheduleRejection> {
+    fn set_schedule(&mut self, name: &ScheduleName, spec: &Arc<ScheduleSpec>) -> Result<(), ScheduleRejection> {
         let invalid =
             |(field, problem): (&str, _)| ScheduleRejection::InvalidSchedule { field: field.to_owned(), problem };
         spec.window.validate().map_err(invalid)?;
@@ -144,7 +144,7 @@ impl Transition<'_> {
         Ok(())
     }
 
-    fn start_by_request(&mut self, name: &UserName) -> Result<(), ScheduleRejection> {
+    fn start_by_request(&mut self, name: &ScheduleName) -> Result<(), ScheduleRejection> {
         let schedule = &self.state.schedules[name];
         if schedule.halt_in(self.state).is_some() {
             return Err(ScheduleRejection::ScheduleHalted(name.clone()));
@@ -162,14 +162,14 @@ impl Transition<'_> {
     }
 
     /// INVARIANT I-77: an occurrence starts at most one patch, however many leaders have planned one.
-    fn expect_unplanned(&self, name: &UserName, occurrence: Revision) -> Result<(), ScheduleRejection> {
+    fn expect_unplanned(&self, name: &ScheduleName, occurrence: Revision) -> Result<(), ScheduleRejection> {
         let is_unplanned = self.state.schedules[name].unplanned_occurrence(self.state) == Some(occurrence);
         if is_unplanned { Ok(()) } else { Err(ScheduleRejection::OccurrenceChanged) }
     }
 
     fn planned_patch(
         &self,
-        name: &UserName,
+        name: &ScheduleName,
         occurrence: Revision,
         versions: VersionSets,
         planned_nodes: &BTreeSet<NodeId>,
@@ -184,7 +184,7 @@ impl Transition<'_> {
 
     fn note_no_work(
         &mut self,
-        name: &UserName,
+        name: &ScheduleName,
         occurrence: Revision,
         planned_nodes: &BTreeSet<NodeId>,
     ) -> Result<(), ScheduleRejection> {
@@ -211,15 +211,15 @@ impl Transition<'_> {
         }
     }
 
-    fn schedule_mut(&mut self, name: &UserName) -> &mut Schedule {
+    fn schedule_mut(&mut self, name: &ScheduleName) -> &mut Schedule {
         self.state.schedules.get_mut(name).expect("the caller looked it up")
     }
 
-    fn running_mut(&mut self, name: &UserName) -> &mut Occurrence {
+    fn running_mut(&mut self, name: &ScheduleName) -> &mut Occurrence {
         self.schedule_mut(name).running.as_mut().expect("the caller has seen it run")
     }
 
-    fn emit_schedule(&mut self, name: &UserName, change: ScheduleChange) {
+    fn emit_schedule(&mut self, name: &ScheduleName, change: ScheduleChange) {
         self.emit(Event::Schedule(Box::new(ScheduleEvent { name: name.clone(), change })));
     }
 }

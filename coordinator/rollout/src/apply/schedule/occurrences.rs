@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rollcall_ident::{Feature, UserName, WallTime};
+use rollcall_ident::{Feature, ScheduleName, WallTime};
 
 use crate::apply::Transition;
 use crate::legacy;
@@ -60,7 +60,7 @@ impl Transition<'_> {
         }
     }
 
-    fn cut_short(&mut self, name: &UserName) {
+    fn cut_short(&mut self, name: &ScheduleName) {
         self.running_mut(name).is_cut_short = true;
         let running = self.running_mut(name).clone();
         if let Some(id) = running.patch.filter(|id| self.state.tasks[id].is_active()) {
@@ -69,7 +69,7 @@ impl Transition<'_> {
         running.upgrade_ids().for_each(|id| self.leave_waiting_machines(id));
     }
 
-    pub(super) fn follow_schedule(&mut self, name: &UserName) {
+    pub(super) fn follow_schedule(&mut self, name: &ScheduleName) {
         self.follow_occurrence(name);
         if self.state.schedules[name].running.is_none()
             && self.state.alarms.get(&AlarmKey::Schedule(name.clone())).is_none()
@@ -79,7 +79,7 @@ impl Transition<'_> {
     }
 
     /// Records the openings that have passed. It then begins the one that is due, or sets the alarm for the next.
-    fn read_calendar(&mut self, name: &UserName) {
+    fn read_calendar(&mut self, name: &ScheduleName) {
         let now = self.now.wall_time;
         self.schedule_mut(name).calendar_read_at = now;
         for opening in self.state.schedules[name].unused_openings(now).into_iter().filter(|(from, _)| *from <= now) {
@@ -101,7 +101,7 @@ impl Transition<'_> {
         self.state.alarms.put(AlarmKey::Schedule(name.clone()), Some(next));
     }
 
-    pub(super) fn begin_occurrence(&mut self, name: &UserName, occurrence: Occurrence) {
+    pub(super) fn begin_occurrence(&mut self, name: &ScheduleName, occurrence: Occurrence) {
         self.emit_schedule(name, ScheduleChange::OccurrenceBegan { until: occurrence.until });
         let now = self.now.wall_time;
         let schedule = self.schedule_mut(name);
@@ -111,7 +111,7 @@ impl Transition<'_> {
         self.follow_occurrence(name);
     }
 
-    fn follow_occurrence(&mut self, name: &UserName) {
+    fn follow_occurrence(&mut self, name: &ScheduleName) {
         self.follow_groups(name);
         let now = self.now.wall_time;
         let schedule = &self.state.schedules[name];
@@ -143,12 +143,12 @@ impl Transition<'_> {
         }
     }
 
-    fn end_unstarted(&mut self, name: &UserName, occurrence: Occurrence) {
+    fn end_unstarted(&mut self, name: &ScheduleName, occurrence: Occurrence) {
         let outcome = occurrence.obstacle.unwrap_or(OccurrenceOutcome::Missed);
         self.record_result(name, OccurrenceResult::new(occurrence, outcome, self.now.wall_time));
     }
 
-    pub(super) fn record_result(&mut self, name: &UserName, mut result: OccurrenceResult) {
+    pub(super) fn record_result(&mut self, name: &ScheduleName, mut result: OccurrenceResult) {
         self.detach_upgrades(name);
         result.occurrence.idle_machines = result.occurrence.idle_machines.map(|_| Map::default());
         result.occurrence.scans_until = None;

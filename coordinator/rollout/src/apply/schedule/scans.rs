@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
-use rollcall_ident::{Feature, Millis, NodeId, Revision, UserName, WallTime};
+use rollcall_ident::{Feature, Millis, NodeId, Revision, ScheduleName, WallTime};
 
 use crate::apply::Transition;
 use crate::model::schedule::{MachineScan, Schedule, ScheduleRejection};
 use crate::model::state::AlarmKey;
 use crate::rules::occurrence::groups::group_left_counts;
-use crate::rules::occurrence::result::Stock;
+use crate::rules::occurrence::result::OccurrenceFacts;
 
 /// BOUND: the wait for the scans. The leader gives up on a machine long before, so this ends only a wait for the leader.
 const SCAN_TIME: Millis = Millis::from_secs(15 * 60);
 
 impl Transition<'_> {
     /// Ends the running occurrence, whose work is over, as soon as it has its scans.
-    pub(super) fn end_after_scans(&mut self, name: &UserName) {
+    pub(super) fn end_after_scans(&mut self, name: &ScheduleName) {
         let now = self.now.wall_time;
         let schedule = &self.state.schedules[name];
         let running = schedule.running.as_ref().expect("the caller has seen it run");
@@ -36,7 +36,7 @@ impl Transition<'_> {
 
     pub(super) fn note_scans(
         &mut self,
-        name: &UserName,
+        name: &ScheduleName,
         occurrence: Revision,
         scans: &[(NodeId, Arc<MachineScan>)],
         is_last: bool,
@@ -52,16 +52,16 @@ impl Transition<'_> {
         Ok(())
     }
 
-    fn end_with_stock(&mut self, name: &UserName) {
+    fn end_with_stock(&mut self, name: &ScheduleName) {
         let schedule = &self.state.schedules[name];
         let running = schedule.running.as_ref().expect("the caller has seen it run");
-        let stock = Stock::of(self.state, schedule, running);
-        let result = stock.to_result();
+        let facts = OccurrenceFacts::of(self.state, schedule, running);
+        let result = facts.to_result();
         *self.schedule_mut(name) = Schedule {
-            left_counts: stock.to_left_counts(),
+            left_counts: facts.to_left_counts(),
             group_left_counts: group_left_counts(self.state, schedule, running),
-            marks: stock.to_marks(),
-            remainders: stock.to_remainders(),
+            marks: facts.to_marks(),
+            remainders: facts.to_remainders(),
             has_had_machines: self.state.has(Feature::Remainders)
                 && (schedule.has_had_machines || schedule.has_result_with_machines() || result.machine_count > 0),
             knows_guards: self.state.has(Feature::MachineGuards),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rollcall_ident::{GroupName, NodeId, Revision, RolloutId, UserName, WallTime};
+use rollcall_ident::{GroupName, NodeId, Revision, RolloutId, ScheduleName, WallTime};
 
 use crate::apply::Transition;
 use crate::model::answer::Cause;
@@ -81,12 +81,12 @@ impl Transition<'_> {
         }
     }
 
-    fn check_all_staging_machines(&mut self, name: &UserName) {
+    fn check_all_staging_machines(&mut self, name: &ScheduleName) {
         self.check_staging_machines(name, &self.state.nodes.keys().copied().collect());
     }
 
     /// Returns whether any of these nodes is or was one of the staging's.
-    fn check_staging_machines(&mut self, name: &UserName, nodes: &BTreeSet<NodeId>) -> bool {
+    fn check_staging_machines(&mut self, name: &ScheduleName, nodes: &BTreeSet<NodeId>) -> bool {
         let schedule = &self.state.schedules[name];
         let earlier = schedule.as_staging.clone().expect("the caller has seen the record");
         let mut record = earlier.clone();
@@ -120,7 +120,7 @@ impl Transition<'_> {
     }
 
     /// Refuses a schedule that would follow nothing or itself, or that would leave a follower without machines.
-    pub(super) fn check_following(&self, name: &UserName, schedule: &Schedule) -> Result<(), ScheduleRejection> {
+    pub(super) fn check_following(&self, name: &ScheduleName, schedule: &Schedule) -> Result<(), ScheduleRejection> {
         let mut followed = schedule.spec.follows.as_ref();
         while let Some(staging) = followed.map(|follow| &follow.staging) {
             if staging == name {
@@ -154,7 +154,7 @@ impl Transition<'_> {
         too_old.map_or(Ok(()), |node| Err(ScheduleRejection::FollowerTooOld(node.name.clone())))
     }
 
-    pub(super) fn expect_no_follower(&self, name: &UserName) -> Result<(), ScheduleRejection> {
+    pub(super) fn expect_no_follower(&self, name: &ScheduleName) -> Result<(), ScheduleRejection> {
         self.state.followers_of(name).next().map_or(Ok(()), |(follower, _)| {
             Err(ScheduleRejection::ScheduleFollowed { follower: follower.clone(), staging: name.clone() })
         })
@@ -162,7 +162,7 @@ impl Transition<'_> {
 
     pub(super) fn note_versions(
         &mut self,
-        name: &UserName,
+        name: &ScheduleName,
         present: &[(PatchedVersion, bool)],
         gone: &[PatchedVersion],
     ) {
@@ -177,7 +177,7 @@ impl Transition<'_> {
 
     pub(super) fn note_offers(
         &mut self,
-        name: &UserName,
+        name: &ScheduleName,
         (occurrence, chosen_at): (Revision, Revision),
         offers: &[(OfferKey, Offer)],
         fixes: &VersionSets,
@@ -204,7 +204,7 @@ impl Transition<'_> {
 
     pub(super) fn note_dependents(
         &mut self,
-        name: &UserName,
+        name: &ScheduleName,
         occurrence: Revision,
         group: &GroupName,
     ) -> Result<(), ScheduleRejection> {
@@ -243,7 +243,7 @@ impl Transition<'_> {
     }
 
     /// No version may seem to be older or younger than it is because the clock was ahead.
-    pub(super) fn move_staging_times_back(&mut self, name: &UserName, now: WallTime) {
+    pub(super) fn move_staging_times_back(&mut self, name: &ScheduleName, now: WallTime) {
         let Some(record) = &mut self.schedule_mut(name).as_staging else { return };
         record.outage_ended_at.iter_mut().for_each(|(_, at)| *at = now.min(*at));
         let versions =
@@ -251,7 +251,7 @@ impl Transition<'_> {
         record.versions = versions.collect();
     }
 
-    fn staging_mut(&mut self, name: &UserName) -> &mut StagingRecord {
+    fn staging_mut(&mut self, name: &ScheduleName) -> &mut StagingRecord {
         self.schedule_mut(name).as_staging.as_mut().expect("the caller has seen the record")
     }
 }

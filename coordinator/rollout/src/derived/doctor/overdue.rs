@@ -1,6 +1,6 @@
 //! The machines of a schedule that have lacked security updates or a reboot for too long, or have been unknown.
 
-use rollcall_ident::{GroupName, StableSort as _, UserName, WallTime};
+use rollcall_ident::{GroupName, ScheduleName, StableSort as _, WallTime};
 
 use super::schedules::{machines_where, of_schedule, working};
 use super::{Context, Findings, Severity, few};
@@ -50,7 +50,7 @@ type Overdue<'a> = Vec<(&'a Node, &'a Remainder)>;
 
 fn report(
     context: &Context<'_>,
-    name: &UserName,
+    name: &ScheduleName,
     severity: Severity,
     (clauses, overdue): (&[String], &Overdue<'_>),
     found: &mut Findings,

@@ -1,6 +1,6 @@
 //! The checks of schedules. `rules/concerns` decides which of their findings are concerns.
 
-use rollcall_ident::{StableSort as _, UserName, natural_key};
+use rollcall_ident::{ScheduleName, StableSort as _, natural_key};
 
 use super::{Context, Findings, Severity, few};
 use crate::derived::advice::{Advice, AdviceList};
@@ -17,12 +17,12 @@ use crate::model::state::{Node, State};
 use crate::rules::concerns::nights::{left_twice, remainder_for_person};
 use crate::rules::concerns::problems::missed_night;
 
-pub(super) fn of_schedule(name: &UserName) -> ProblemSubject {
+pub(super) fn of_schedule(name: &ScheduleName) -> ProblemSubject {
     ProblemSubject::Schedule(name.clone())
 }
 
 /// A halt stands for all else that is wrong with a schedule.
-pub(super) fn working<'a>(context: &Context<'a>) -> impl Iterator<Item = (&'a UserName, &'a Schedule)> {
+pub(super) fn working<'a>(context: &Context<'a>) -> impl Iterator<Item = (&'a ScheduleName, &'a Schedule)> {
     let state = context.state;
     let only = context.only;
     state.schedules.iter().filter(move |(name, schedule)| match only {

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use rollcall_ident::{
     ChannelName, ConfigId, Fence, FreezeId, GroupName, KeyId, NodeId, NodeName, PeerId, ReleaseIdent, RequestId,
-    Revision, RolloutId, SecretHash, UserName, WindowId,
+    Revision, RolloutId, ScheduleName, SecretHash, UserName, WindowId,
 };
 
 const SAME_TYPE: &str = "a map stores keys of one type";
@@ -121,7 +121,7 @@ pub(crate) use {boxed_keys, inline_keys};
 inline_keys!(NodeId, GroupName, RolloutId, Arc<str>);
 
 boxed_keys!(ChannelName, ConfigId, Fence, FreezeId, KeyId, NodeName, PeerId, ReleaseIdent, RequestId, Revision);
-boxed_keys!(SecretHash, String, UserName, WindowId);
+boxed_keys!(SecretHash, ScheduleName, String, UserName, WindowId);
 boxed_keys!(for<A, B> (A, B));
 boxed_keys!(for<A, B, C> (A, B, C));
 boxed_keys!(for<A, B, C, D> (A, B, C, D));

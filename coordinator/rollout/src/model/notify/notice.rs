@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{Feature, GroupName, Millis, NodeName, ReleaseIdent, RolloutId, UserName};
+use rollcall_ident::{Feature, GroupName, Millis, NodeName, ReleaseIdent, RolloutId, ScheduleName};
 use strum::IntoEnumIterator as _;
 
 use crate::model::answer::{NameList, Reason, WaitingOn};
@@ -108,7 +108,7 @@ pub enum Topic {
     Problem(Box<Problem>),
     ProblemEnded { problem: Box<ProblemKey>, lasted: Millis },
     Suspects { rollout: RolloutId, versions: String, node: NodeName, why: Reason },
-    Occurrence { schedule: UserName, result: Arc<OccurrenceResult> },
+    Occurrence { schedule: ScheduleName, result: Arc<OccurrenceResult> },
     ProblemOfState(Box<ProblemKey>),
 }
 

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{GroupName, NodeId, NodeName, Revision, UserName, WallTime};
+use rollcall_ident::{GroupName, NodeId, NodeName, Revision, ScheduleName, UserName, WallTime};
 
 use super::{
     GroupPart, GroupVerdict, MAX_SCHEDULES, MachineScan, OccurrenceResult, Offer, OfferKey, PlannedUpgrade,
@@ -20,7 +20,7 @@ use crate::model::task::{PatchedVersion, VersionSets};
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct ScheduleCommand {
     /// The schedule.
-    pub name: UserName,
+    pub name: ScheduleName,
     /// What to do.
     pub verb: ScheduleVerb,
 }
@@ -72,7 +72,7 @@ impl ScheduleVerb {
 
     /// The command that does this to the schedule.
     #[must_use]
-    pub fn on(self, name: &UserName) -> Command {
+    pub fn on(self, name: &ScheduleName) -> Command {
         Command::Schedule(Box::new(ScheduleCommand { name: name.clone(), verb: self }))
     }
 }
@@ -81,7 +81,7 @@ impl ScheduleVerb {
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct ScheduleEvent {
     /// The schedule.
-    pub name: UserName,
+    pub name: ScheduleName,
     /// What has happened to it.
     pub change: ScheduleChange,
 }
@@ -126,7 +126,7 @@ impl fmt::Display for ScheduleEvent {
 #[expect(missing_docs, reason = "the messages say what they are")]
 pub enum ScheduleRejection {
     #[error("there is no schedule {0}; `rollcall schedule list` shows them")]
-    UnknownSchedule(UserName),
+    UnknownSchedule(ScheduleName),
     #[error("there are {MAX_SCHEDULES} schedules already; remove one")]
     TooManySchedules,
     #[error("{field}: {problem}")]
@@ -134,23 +134,23 @@ pub enum ScheduleRejection {
     #[error("the key {0} expires, and the schedule would stop with it; log in, or use a key without `--ttl`")]
     KeyExpires(UserName),
     #[error("the schedule {0} is running already; see `rollcall schedule list {0}`")]
-    OccurrenceRunning(UserName),
+    OccurrenceRunning(ScheduleName),
     #[error(
         "the schedule {0} has stopped; `rollcall schedule list {0}` says why, and `rollcall schedule set` takes it over"
     )]
-    ScheduleHalted(UserName),
+    ScheduleHalted(ScheduleName),
     #[error("the night has changed since its machines were asked")]
     OccurrenceChanged,
     #[error("its upgrade brings more than newer versions, so you must run `rollcall upgrade {0}`")]
     UpgradeNeedsPerson(GroupName),
     #[error("the schedule {0} would follow itself, directly or through others")]
-    FollowCycle(UserName),
+    FollowCycle(ScheduleName),
     #[error(
         "the schedule {follower} would have no machine, because {staging} may patch all of them; give {staging} fewer"
     )]
-    FollowerEmptied { follower: UserName, staging: UserName },
+    FollowerEmptied { follower: ScheduleName, staging: ScheduleName },
     #[error("the schedule {follower} follows {staging}; first remove it, or set it with `--no-follow`")]
-    ScheduleFollowed { follower: UserName, staging: UserName },
+    ScheduleFollowed { follower: ScheduleName, staging: ScheduleName },
     #[error("the agent of {0} is older than version 0.8, and would ignore `--follow`; upgrade rollcall-node there")]
     FollowerTooOld(NodeName),
 }

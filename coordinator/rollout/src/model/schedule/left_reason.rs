@@ -3,7 +3,7 @@
 use std::fmt;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{GroupName, RolloutId, UserName};
+use rollcall_ident::{GroupName, RolloutId, ScheduleName};
 
 use super::GroupOutcome;
 use crate::model::state::SkipCause;
@@ -79,7 +79,7 @@ pub enum LeftReason {
     /// Otherwise repair, patch or reboot staging.
     Staging(Box<super::StagingWait>),
     /// The package belongs to a group with members in a following schedule, which upgrades it whole.
-    LeftToFollower { group: GroupName, follower: UserName },
+    LeftToFollower { group: GroupName, follower: ScheduleName },
 }
 
 impl LeftReason {

@@ -19,7 +19,7 @@ mod upgrade;
 use std::sync::Arc;
 
 use bincode::{Decode, Encode, record};
-use rollcall_ident::{GroupName, Millis, NodeId, Revision, RolloutId, UserName, WallTime};
+use rollcall_ident::{GroupName, Millis, NodeId, Revision, RolloutId, ScheduleName, WallTime};
 
 pub use command::{ScheduleChange, ScheduleCommand, ScheduleEvent, ScheduleRejection, ScheduleVerb};
 pub use left_reason::LeftReason;
@@ -281,7 +281,7 @@ impl Schedule {
 impl State {
     /// The schedules by name.
     #[must_use]
-    pub fn schedules(&self) -> &Map<UserName, Schedule> {
+    pub fn schedules(&self) -> &Map<ScheduleName, Schedule> {
         &self.schedules
     }
 

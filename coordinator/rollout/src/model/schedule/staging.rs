@@ -9,7 +9,7 @@
 use std::fmt;
 
 use bincode::{Decode, Encode, record};
-use rollcall_ident::{ClusterTime, GroupName, Millis, NodeId, NodeName, Revision, RolloutId, UserName, WallTime};
+use rollcall_ident::{ClusterTime, GroupName, Millis, NodeId, NodeName, Revision, RolloutId, ScheduleName, WallTime};
 
 use crate::model::map::{Map, boxed_keys};
 use crate::model::policy::in_words;
@@ -23,7 +23,7 @@ pub(crate) const SHORTEST_OUTAGE: Millis = Millis::from_secs(30);
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Follow {
     /// The schedule that goes first.
-    pub staging: UserName,
+    pub staging: ScheduleName,
     /// How long a version must have run on its machines.
     pub min_age: Millis,
 }
@@ -101,7 +101,7 @@ pub struct Offer {
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct StagingWait {
     /// The followed schedule.
-    pub staging: UserName,
+    pub staging: ScheduleName,
     /// What is missing.
     pub cause: WaitCause,
     /// The end of a planned wait. Without one, a person may have to act.

@@ -1,7 +1,7 @@
 //! The keys of deadlines, which use cluster time, and of alarms, which use wall time.
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{Fence, GroupName, NodeId, RolloutId, UserName};
+use rollcall_ident::{Fence, GroupName, NodeId, RolloutId, ScheduleName};
 
 use crate::model::map::{boxed_keys, inline_keys};
 
@@ -94,7 +94,7 @@ pub enum AlarmKey {
     /// A window or a freeze of a group on a task's machines begins or ends, or the task's time does. Since feature level 7.
     TaskOpenness(RolloutId),
     /// The schedule's window opens or closes, or a freeze does. Since feature level 9.
-    Schedule(UserName),
+    Schedule(ScheduleName),
     /// The time of a schedule's upgrade ends. Since feature level 9.
     UpgradeTime(RolloutId),
 }

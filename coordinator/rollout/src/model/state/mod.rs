@@ -168,7 +168,7 @@ pub struct State {
     /// Each key is in `tasks`. Since feature level 9.
     pub(crate) suspects: Map<RolloutId, Suspects>,
     /// Since feature level 9.
-    pub(crate) schedules: Map<rollcall_ident::UserName, crate::model::schedule::Schedule>,
+    pub(crate) schedules: Map<rollcall_ident::ScheduleName, crate::model::schedule::Schedule>,
     pub(crate) alerting: Alerting,
     pub(crate) legacy: legacy::Tables,
 }

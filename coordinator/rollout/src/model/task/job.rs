@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use bincode::{Decode, Encode, record};
-use rollcall_ident::{GroupName, Millis, Revision, UserName, WallTime, mask_arguments};
+use rollcall_ident::{GroupName, Millis, Revision, ScheduleName, WallTime, mask_arguments};
 
 use super::{PatchRollback, PatchRules, VersionSets};
 
@@ -55,9 +55,9 @@ pub struct PatchJob {
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct StagedVersions {
     /// The schedule whose night it is.
-    pub follower: UserName,
+    pub follower: ScheduleName,
     /// The schedule that it follows.
-    pub staging: UserName,
+    pub staging: ScheduleName,
     /// The state from which the leader has chosen the versions.
     pub chosen_at: Revision,
     /// The versions that only a broken machine gets, as its repair.

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use bincode::{Decode, Encode, record};
-use rollcall_ident::{GroupName, NodeName, Revision, RolloutId, UserName, WallTime};
+use rollcall_ident::{GroupName, NodeName, Revision, RolloutId, ScheduleName, WallTime};
 
 use crate::model::answer::{Reason, WaitingOn};
 use crate::model::schedule::StagingTrouble;
@@ -81,7 +81,7 @@ pub enum PatchWait {
     /// A member of another generic group with the same package is down. Remedy: That member is healthy again.
     SamePackageDown { node: NodeName, group: GroupName },
     /// The schedule follows a staging that is not well. Remedy: Repair staging. After an outage, a later night goes on.
-    StagingUnwell { staging: UserName, trouble: StagingTrouble },
+    StagingUnwell { staging: ScheduleName, trouble: StagingTrouble },
 }
 
 record! { PatchTerms {

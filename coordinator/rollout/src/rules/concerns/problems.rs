@@ -11,7 +11,7 @@
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{Feature, GroupName, UserName, lacks_data_guard};
+use rollcall_ident::{Feature, GroupName, ScheduleName, lacks_data_guard};
 
 use crate::model::concern::{ConcernSeverity, Subject};
 use crate::model::problem::{
@@ -73,7 +73,7 @@ pub(crate) fn is_told_by_state(state: &State, key: &ProblemKey) -> bool {
 }
 
 /// The problems that the state may tell of this schedule.
-pub(crate) fn subjects_of_schedule(name: &UserName) -> [Subject; 4] {
+pub(crate) fn subjects_of_schedule(name: &ScheduleName) -> [Subject; 4] {
     CHECKS_OF_SCHEDULES.map(|check| ProblemKey::new(check, ProblemSubject::Schedule(name.clone())).into())
 }
 
@@ -111,14 +111,14 @@ fn has_problem(state: &State, schedule: &Schedule, check: &str) -> bool {
 }
 
 /// Whether the schedule has a concern after its last result. That decides on its ping.
-pub(crate) fn schedule_needs_person(state: &State, name: &UserName, schedule: &Schedule) -> bool {
+pub(crate) fn schedule_needs_person(state: &State, name: &ScheduleName, schedule: &Schedule) -> bool {
     // A night that has run knows the machines better than the leader did when it logged a problem.
     let has_run = schedule.results.last().is_some_and(|last| last.outcome.has_run());
     CHECKS_OF_SCHEDULES.iter().any(|check| has_problem(state, schedule, check))
         || (!has_run && has_logged_problem(state, name))
 }
 
-fn has_logged_problem(state: &State, name: &UserName) -> bool {
+fn has_logged_problem(state: &State, name: &ScheduleName) -> bool {
     state.problems.keys().any(|key| key.schedule() == Some(name))
 }
 

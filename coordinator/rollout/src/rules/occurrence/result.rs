@@ -26,7 +26,7 @@ const MAX_NAMED: usize = 8;
 const MAX_LEFT: usize = 32;
 
 /// An occurrence whose machines were asked.
-pub(crate) struct Stock<'a> {
+pub(crate) struct OccurrenceFacts<'a> {
     state: &'a State,
     schedule: &'a Schedule,
     occurrence: &'a Occurrence,
@@ -37,7 +37,7 @@ pub(crate) struct Stock<'a> {
     remainders: Vec<(&'a Node, Vec<Remainder>)>,
 }
 
-impl<'a> Stock<'a> {
+impl<'a> OccurrenceFacts<'a> {
     pub fn of(state: &'a State, schedule: &'a Schedule, occurrence: &'a Occurrence) -> Self {
         let patch = occurrence.patch.and_then(|id| state.tasks.get(&id));
         let was_at_work =
@@ -45,8 +45,8 @@ impl<'a> Stock<'a> {
         let is_judged = |node: &Node| node.out.is_none() || is_scanned(state, node);
         let counts = |node: &&Node| (schedule.spec.selects(state, node) && is_judged(node)) || was_at_work(node);
         let machines = state.nodes_by_name(None).filter(counts).collect();
-        let stock = Self { state, schedule, occurrence, patch, machines, remainders: Vec::new() };
-        Self { remainders: stock.remainders_by_machine(), ..stock }
+        let facts = Self { state, schedule, occurrence, patch, machines, remainders: Vec::new() };
+        Self { remainders: facts.remainders_by_machine(), ..facts }
     }
 
     pub fn to_result(&self) -> OccurrenceResult {

@@ -10,7 +10,7 @@ pub(crate) mod way_back;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{Feature, GroupName, Millis, NodeId, Revision, RolloutId, UserName, WallTime};
+use rollcall_ident::{Feature, GroupName, Millis, NodeId, Revision, RolloutId, ScheduleName, WallTime};
 
 use crate::model::access::{AccessRejection, LOCAL_PREFIX, Proof};
 use crate::model::answer::{Rejection, WaitingOn};
@@ -205,7 +205,7 @@ impl Schedule {
 
     /// The verb, as whoever has set the schedule would propose it.
     #[must_use]
-    pub fn proposal_of_setter(&self, name: &UserName, verb: ScheduleVerb) -> Proposal {
+    pub fn proposal_of_setter(&self, name: &ScheduleName, verb: ScheduleVerb) -> Proposal {
         let claimed = self.set_by.0.strip_prefix(LOCAL_PREFIX).filter(|_| self.proof == Proof::Local);
         Proposal {
             actor: Actor(claimed.unwrap_or(&self.set_by.0).to_owned()),

@@ -2,7 +2,7 @@
 //!
 //! The leader asks here and logs the answer. `apply` checks only that each version has its age.
 
-use rollcall_ident::{Millis, NodeId, UserName, WallTime};
+use rollcall_ident::{Millis, NodeId, ScheduleName, WallTime};
 
 use crate::model::schedule::{Offer, OfferKey, Schedule, StagingRecord, StagingTrouble, StagingWait, WaitCause};
 use crate::model::state::State;
@@ -32,7 +32,7 @@ pub struct PendingPackage {
 pub struct Following<'a> {
     state: &'a State,
     follower: &'a Schedule,
-    name: &'a UserName,
+    name: &'a ScheduleName,
     staging: &'a Schedule,
     record: &'a StagingRecord,
     min_age: Millis,
@@ -219,7 +219,7 @@ fn first_offer_of(offer: &Offer, version: &str) -> Option<WallTime> {
 
 /// The wait of an aged package that needs a younger one. The solver does not say which, so it lasts as long as any on its platform.
 pub fn dependency_wait<'a>(
-    staging: &UserName,
+    staging: &ScheduleName,
     offers: impl Iterator<Item = (&'a OfferKey, &'a Offer)>,
     key: &OfferKey,
 ) -> StagingWait {

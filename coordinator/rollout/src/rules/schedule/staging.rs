@@ -3,7 +3,7 @@
 //! INVARIANT I-95: a follower's turn installs only the versions that its night has passed, and only while staging has been
 //! well since then. Only the repair of a broken machine skips staging.
 
-use rollcall_ident::{Feature, GroupName, RolloutId, UserName, WallTime};
+use rollcall_ident::{Feature, GroupName, RolloutId, ScheduleName, WallTime};
 
 use crate::model::answer::Cause;
 use crate::model::disruption::Stage;
@@ -221,14 +221,17 @@ impl Node {
 
 impl State {
     /// The schedules that follow this one directly.
-    pub fn followers_of<'a>(&'a self, name: &'a UserName) -> impl Iterator<Item = (&'a UserName, &'a Schedule)> {
+    pub fn followers_of<'a>(
+        &'a self,
+        name: &'a ScheduleName,
+    ) -> impl Iterator<Item = (&'a ScheduleName, &'a Schedule)> {
         self.schedules
             .iter()
             .filter(move |(_, other)| other.spec.follows.as_ref().is_some_and(|own| own.staging == *name))
     }
 
     /// The follower that upgrades a group with members in staging.
-    pub(crate) fn follower_upgrading(&self, group: &GroupName) -> Option<&UserName> {
+    pub(crate) fn follower_upgrading(&self, group: &GroupName) -> Option<&ScheduleName> {
         let group = self.groups.get(group)?;
         let upgrades = |schedule: &Schedule| schedule.spec.follows.is_some() && schedule.upgrades(self, group);
         self.schedules.iter().find(|(_, schedule)| upgrades(schedule)).map(|(name, _)| name)

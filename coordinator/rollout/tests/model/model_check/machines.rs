@@ -5,7 +5,7 @@ use rollcall_rollout::{Command, PolicyPatch, RolloutStatus, RolloutVerb};
 
 use super::search::{Bounds, FaultKind, Work};
 use super::{Action, NAMES, OperatorCommand};
-use crate::support::agent::{self, BROKEN, Caller, Effect, Setback};
+use crate::support::agent::{self, BROKEN, Caller, Effect, HookFault};
 use crate::support::shared_machines::{self, REBOOTS, etcd};
 use crate::support::{World, group, release};
 
@@ -18,7 +18,7 @@ pub enum Event {
     /// The pending reboot happens.
     Boot,
     /// The next hook does not succeed, and stays so.
-    BadHook(Setback),
+    BadHook(HookFault),
     HookRecovers,
     /// The health of the second group's service changes.
     ToggleOtherHealth,
@@ -80,7 +80,7 @@ pub fn start(bounds: Bounds) -> World {
 /// Adds the events of the machines, and removes the faults that the bounds leave out.
 pub fn adjust_actions(bounds: Bounds, may_fail: bool, actions: &mut Vec<Action>) {
     use Event::{BadHook, Boot, CommandEnds, GrantLock, HookRecovers, ToggleOtherHealth};
-    let faults = [BadHook(Setback::Waits), BadHook(Setback::Fails), ToggleOtherHealth];
+    let faults = [BadHook(HookFault::Waits), BadHook(HookFault::Fails), ToggleOtherHealth];
     for event in [GrantLock, CommandEnds, Boot, HookRecovers].into_iter().chain(faults.into_iter().filter(|_| may_fail))
     {
         actions.extend((0..bounds.nodes).map(|node| Action::Machine(node, event)));

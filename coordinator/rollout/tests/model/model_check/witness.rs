@@ -7,7 +7,7 @@ use rollcall_rollout::{Health, LockPhase, RolloutKind, Stage, Work, orders_for};
 
 use super::serving::missing_beside;
 use super::{Action, NAMES, OperatorCommand};
-use crate::support::agent::{Effect, Setback};
+use crate::support::agent::{Effect, HookFault};
 use crate::support::{Machine, Service, World};
 
 /// What the rules remember of the path to a state.
@@ -152,7 +152,7 @@ fn yield_violation(world: &World, name: &str) -> Option<String> {
     let machine = &world.machines[name];
     let (fence, _) = world.state.locks().get(&machine.id).filter(|lock| lock.phase == LockPhase::Preparing)?.grant?;
     let (group, _) =
-        machine.services.iter().find(|(_, it)| it.setback == Some((fence, Stage::Ready, Setback::Waits)))?;
+        machine.services.iter().find(|(_, it)| it.setback == Some((fence, Stage::Ready, HookFault::Waits)))?;
     Some(format!("{name} keeps its turn while {group} is not ready"))
 }
 

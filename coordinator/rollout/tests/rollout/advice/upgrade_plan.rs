@@ -2,7 +2,7 @@
 
 use rollcall_ident::{GroupName, Millis, ReleaseIdent};
 use rollcall_rollout::{LeftReason, Rollout, RolloutKind, RolloutStatus, State};
-use rollcall_upgrades::upgrade::{Choice, Group, History, Move, Record, Retry, Status};
+use rollcall_upgrades::upgrade::{ChosenVersions, Group, History, Move, Record, Retry, Status};
 use rollcall_upgrades::{Manager, NodeTexts, Pin, Pins};
 
 use crate::support::release;
@@ -31,10 +31,10 @@ pub fn plan_upgrade(state: &State, name: &GroupName) -> Result<ReleaseIdent, Str
 }
 
 /// The scenarios' releases have one package, whose version is in their idents.
-fn choice_of(group: &Group, target: &ReleaseIdent) -> Choice {
+fn choice_of(group: &Group, target: &ReleaseIdent) -> ChosenVersions {
     let version = target.version().to_owned();
     let moved = Move { package: PACKAGE.to_owned(), platform: String::new(), version: version.clone() };
-    Choice {
+    ChosenVersions {
         pins: Pins { own: Pin { package: PACKAGE.to_owned(), version, platforms: [].into() }, extra: Vec::new() },
         moves: [moved].into(),
         keeps_release: group.target.as_ref() == Some(target),

@@ -14,7 +14,7 @@ use rollcall_rollout::{
 };
 
 use super::tasks::Host;
-use crate::support::agent::{self, Caller, Effect, Setback, Suffers};
+use crate::support::agent::{self, Caller, Effect, HookFault, Suffers};
 use crate::support::shared_machines::{self, NAMES, etcd};
 use crate::support::{World, group, release};
 use crate::{advice, expectation, script};
@@ -219,7 +219,7 @@ impl Fleet {
             ("hook", ["passes"]) => world.machine(name).services.values_mut().for_each(|it| it.bad_hook = None),
             ("hook", [hook, setback]) => {
                 let stages = [("ready", Stage::Ready), ("drain", Stage::Drain), ("undrain", Stage::Undrain)];
-                let setback = if *setback == "waits" { Setback::Waits } else { Setback::Fails };
+                let setback = if *setback == "waits" { HookFault::Waits } else { HookFault::Fails };
                 world.service(name).bad_hook = Some((stages.into_iter().find(|it| it.0 == *hook)?.1, setback));
             }
             _ => return None,

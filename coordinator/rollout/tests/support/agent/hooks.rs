@@ -8,7 +8,7 @@ use super::{machine_orders, step};
 
 /// How a hook does not succeed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Setback {
+pub enum HookFault {
     /// It asks to be called again.
     Waits,
     Fails,
@@ -21,7 +21,7 @@ impl Service {
     }
 
     /// Calls the hook of `stage`, and returns its setback.
-    pub(super) fn call(&mut self, fence: Fence, stage: Stage) -> Option<Setback> {
+    pub(super) fn call(&mut self, fence: Fence, stage: Stage) -> Option<HookFault> {
         let setback = self.bad_hook.filter(|(hook, _)| *hook == stage).map(|(_, setback)| setback);
         self.setback = setback.map(|setback| (fence, stage, setback));
         self.is_drained = stage == Stage::Drain || (self.is_drained && (stage == Stage::Ready || setback.is_some()));
@@ -32,13 +32,13 @@ impl Service {
         setback
     }
 
-    pub(super) fn setback_in(&self, fence: Fence, stage: Stage) -> Option<Setback> {
+    pub(super) fn setback_in(&self, fence: Fence, stage: Stage) -> Option<HookFault> {
         self.setback.filter(|it| (it.0, it.1) == (fence, stage)).map(|(.., setback)| setback)
     }
 
     /// A failed `ready-to-update` or `drain` is not called again under the same grant.
     pub(super) fn has_failed(&self, fence: Fence) -> bool {
-        self.setback.is_some_and(|it| it.0 == fence && it.1 <= Stage::Drain && it.2 == Setback::Fails)
+        self.setback.is_some_and(|it| it.0 == fence && it.1 <= Stage::Drain && it.2 == HookFault::Fails)
     }
 
     fn is_done(&self, fence: Fence, order: &ServiceOrder) -> bool {
@@ -79,8 +79,8 @@ pub(super) fn progress(world: &World, name: &str) -> (Fence, Vec<ServiceProgress
             group: order.group,
             stage: order.stage,
             is_done,
-            says: setback.map_or("", |it| if it == Setback::Waits { "not yet" } else { "exit code 1" }).to_owned(),
-            failure: (setback == Some(Setback::Fails)).then(|| "hook_failed".to_owned()),
+            says: setback.map_or("", |it| if it == HookFault::Waits { "not yet" } else { "exit code 1" }).to_owned(),
+            failure: (setback == Some(HookFault::Fails)).then(|| "hook_failed".to_owned()),
         }
     };
     (fence, orders.into_iter().map(progress_of).collect())

@@ -9,7 +9,7 @@ mod turn;
 use rollcall_ident::{Feature, Fence, GroupName, SessionEpoch};
 use rollcall_rollout::{GroupOrders, Health, MachineOrders, Rejection, Report, SequenceReport};
 
-pub use self::hooks::Setback;
+pub use self::hooks::HookFault;
 pub use self::rechecks::answer_rechecks;
 pub use self::step::fail_step;
 pub use self::turn::{Caller, Effect, end_command};

@@ -5,7 +5,7 @@ use rollcall_rollout::{Go, Phase, RebootLeave, RolloutKind, Stage, StepEvent, St
 
 use super::super::shared_machines::REBOOTS;
 use super::super::{World, release};
-use super::{Setback, groups_of, hooks, of, report_change};
+use super::{HookFault, groups_of, hooks, of, report_change};
 
 fn order(world: &World, name: &str) -> Option<(GroupName, StepOrder)> {
     let groups = world.all_orders(name)?.groups;
@@ -54,8 +54,8 @@ pub(super) fn act(world: &mut World, name: &str) -> bool {
         if let Some((_, stage)) = next_hook(world, name) {
             let was_waiting = world.service(name).setback_in(order.fence, stage).is_some();
             match world.service(name).call(order.fence, stage) {
-                Some(Setback::Waits) => return !was_waiting,
-                Some(Setback::Fails) => return fail_step(world, name, "hook_failed"),
+                Some(HookFault::Waits) => return !was_waiting,
+                Some(HookFault::Fails) => return fail_step(world, name, "hook_failed"),
                 None => {}
             }
         }

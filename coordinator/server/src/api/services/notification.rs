@@ -62,7 +62,7 @@ impl NotificationService for Services {
         let consensus = self.api.consensus()?;
         let unmatched_groups = unmatched(&groups, &view.state);
         let subscription = if let Some(Receiver { subscription, .. }) = view.state.receivers().get(&name) {
-            let stored = Secrets::load(&consensus, &name, subscription.key, &subscription.sealed).await;
+            let stored = Secrets::load(&consensus, name.as_str(), subscription.key, &subscription.sealed).await;
             let is_same = subscription.format == format
                 && subscription.hears_of(&groups, &kinds)
                 && stored.is_ok_and(|stored| stored.are_given(format, &given));
@@ -76,7 +76,8 @@ impl NotificationService for Services {
             // A retry makes the same command, and gets the first answer.
             subscription.clone()
         } else {
-            let (key, sealed) = Secrets::parse(format, given, None)?.seal(&consensus, &view, &name, None).await?;
+            let (key, sealed) =
+                Secrets::parse(format, given, None)?.seal(&consensus, &view, name.as_str(), None).await?;
             Subscription { format, groups, kinds, key, sealed }
         };
         let changed = self.change_receivers(&caller, options, NotifyCommand::Add { name, subscription }).await?;
@@ -114,7 +115,7 @@ impl NotificationService for Services {
         for (name, stored) in view.state.receivers().iter() {
             // A list must not wait for other peers. `doctor` reports a missing key.
             let key = consensus.security().sealing_key(stored.subscription.key).await.ok().flatten();
-            let secrets = key.and_then(|key| Secrets::open(&key, name, &stored.subscription.sealed));
+            let secrets = key.and_then(|key| Secrets::open(&key, name.as_str(), &stored.subscription.sealed));
             let header_name = secrets.as_ref().and_then(Secrets::header_name);
             receivers.push(receiver::receiver(name, stored, header_name.unwrap_or_default().to_owned()));
         }
@@ -174,15 +175,16 @@ impl Services {
         let consensus = self.api.consensus()?;
         let subscription = &find(&view.state, name)?.subscription;
         let format = if format.is_empty() { subscription.format } else { receiver::format(format)? };
-        let stored =
-            Secrets::load(&consensus, name, subscription.key, &subscription.sealed).await.map_err(|problem| {
+        let stored = Secrets::load(&consensus, name.as_str(), subscription.key, &subscription.sealed).await.map_err(
+            |problem| {
                 let message = format!("{problem}; see `rollcall doctor`, or remove the receiver and add it again");
                 convert::problem(Code::FailedPrecondition, "sealing_key_missing", message)
-            })?;
+            },
+        )?;
         let given = GivenSecrets { url, signing_key, header, mail_from, mail_to, mail_ca };
         let secrets = Secrets::parse(format, given, Some(stored))?;
         let (key, sealed) =
-            secrets.seal(&consensus, view, name, Some((subscription.key, &subscription.sealed))).await?;
+            secrets.seal(&consensus, view, name.as_str(), Some((subscription.key, &subscription.sealed))).await?;
         Ok(Some((format, key, sealed)))
     }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rollcall_ident::{KeyId, UserName, WallTime};
+use rollcall_ident::{KeyId, ScheduleName, WallTime};
 use rollcall_proto::v1;
 use rollcall_proto::v1::schedule_service_server::ScheduleService;
 use rollcall_rollout::{
@@ -30,7 +30,7 @@ impl ScheduleService for Services {
     ) -> Result<Response<v1::ListSchedulesResponse>, Status> {
         let caller = Caller::of(&request);
         let v1::ListSchedulesRequest { name, options } = request.into_inner();
-        let name = convert::optional::<UserName>("name", &name)?;
+        let name = convert::optional::<ScheduleName>("name", &name)?;
         let view = self.api.read(&caller, options).await?;
         let schedules = match name {
             None => schedule::all(&view.state, caller.wall_time()),
@@ -76,7 +76,7 @@ impl ScheduleService for Services {
             let stored = view.state.schedules().get(&name).and_then(|schedule| schedule.ping.as_ref());
             let stored = stored.map(|ping| (ping.url.key, &ping.url.sealed[..]));
             let secrets = secrets.expect("the request has a URL");
-            let (key, sealed) = secrets.seal(&self.api.consensus()?, &view, &name, stored).await?;
+            let (key, sealed) = secrets.seal(&self.api.consensus()?, &view, name.as_str(), stored).await?;
             ScheduleVerb::SetWithPing(spec, Some(SealedUrl { key, sealed }))
         };
         change(&self.api, caller, v1::ScheduleRequest { name: request.name, options: request.options }, verb).await
@@ -127,7 +127,7 @@ async fn try_set(
     caller: &Caller,
     view: &View,
     request: &v1::SetScheduleRequest,
-) -> Result<(UserName, Option<Secrets>, State), Status> {
+) -> Result<(ScheduleName, Option<Secrets>, State), Status> {
     let name = convert::required("name", &request.name)?;
     let verb = verb_of(parse_spec(request)?, request);
     let destination = Some(&request.ping_url).filter(|url| !url.is_empty()).map(|url| Destination::parse(url, None));
@@ -138,7 +138,7 @@ async fn try_set(
 }
 
 /// What no occurrence can do without a person, and what may keep its silence from meaning anything.
-fn warnings(state: &State, name: &UserName, now: WallTime) -> Vec<String> {
+fn warnings(state: &State, name: &ScheduleName, now: WallTime) -> Vec<String> {
     let schedule = &state.schedules()[name];
     // A pattern without a match may be mistyped, or may be for machines that join later.
     let unmatched = select_among(state, None, &schedule.spec.selector).err().map(|it| it.message().to_owned());

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use rollcall_ident::{RolloutId, UserName};
+use rollcall_ident::{RolloutId, ScheduleName};
 use rollcall_proto::v1;
 use rollcall_rollout::{ScheduleRejection, State, upgraded_groups};
 use tonic::Status;
@@ -20,7 +20,7 @@ const GROUPS: usize = 20;
 
 /// What reads all machines of a schedule, for the schedules that views show at one revision.
 #[derive(Default)]
-pub struct ScheduleScans(Mutex<BTreeMap<UserName, Arc<ScheduleScan>>>);
+pub struct ScheduleScans(Mutex<BTreeMap<ScheduleName, Arc<ScheduleScan>>>);
 
 struct ScheduleScan {
     /// Without its machines.
@@ -31,7 +31,7 @@ struct ScheduleScan {
 }
 
 impl ScheduleScans {
-    fn of(&self, state: &State, name: &UserName) -> Option<Arc<ScheduleScan>> {
+    fn of(&self, state: &State, name: &ScheduleName) -> Option<Arc<ScheduleScan>> {
         // The lock is held during the scan, so that other watchers wait for it and don't repeat it.
         let mut scans = lock(&self.0);
         if !scans.contains_key(name) {
@@ -54,7 +54,7 @@ impl Context<'_> {
     }
 
     pub(super) fn schedule(&self, query: &v1::ScheduleQuery) -> Result<v1::ScheduleView, Status> {
-        let name: UserName = convert::required("name", query.name.trim())?;
+        let name: ScheduleName = convert::required("name", query.name.trim())?;
         let scan = self.census.schedule_scans.of(self.state, &name);
         let scan = scan.ok_or_else(|| convert::refused(&ScheduleRejection::UnknownSchedule(name).into()))?;
         let chosen = scan.machines.iter().filter(|machine| query.node.is_empty() || machine.node == query.node);

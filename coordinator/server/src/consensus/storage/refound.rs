@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 
 use openraft::EntryPayload;
 use openraft::storage::{RaftLogReader as _, RaftLogStorage as _};
-use rollcall_ident::{ClusterId, FreezeId, PeerId, Revision, UserName, WallTime};
+use rollcall_ident::{ClusterId, FreezeId, PeerId, Revision, ScheduleName, UserName, WallTime};
 use rollcall_rollout::{
     Actor, ChainedRecord, NewCa, Recovered, RecoveredAccess, Recovery, Schedule, State, Store, Subscription,
 };
@@ -98,7 +98,7 @@ pub struct Refounded {
     /// The receivers of notifications that must be added again.
     pub receivers: Vec<(UserName, Subscription)>,
     /// The schedules as they were. They lose their pings, and do nothing until somebody sets them again.
-    pub schedules: Vec<(UserName, Schedule)>,
+    pub schedules: Vec<(ScheduleName, Schedule)>,
 }
 
 /// Why a recovery failed. The data directory is unchanged.

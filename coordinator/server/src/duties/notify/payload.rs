@@ -5,7 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use lettre::message::MessageBuilder;
 use lettre::message::header::{ContentType, HeaderName, HeaderValue};
-use rollcall_ident::{ClusterId, NodeName, UserName, WallTime};
+use rollcall_ident::{ClusterId, NodeName, ScheduleName, WallTime};
 use rollcall_page::LinkTarget;
 use rollcall_proto::v1;
 use rollcall_rollout::{
@@ -194,7 +194,7 @@ impl Payload {
 }
 
 /// It has only the new remainders, like the text.
-fn occurrence_in_json(schedule: &UserName, result: &OccurrenceResult) -> Value {
+fn occurrence_in_json(schedule: &ScheduleName, result: &OccurrenceResult) -> Value {
     let names = |nodes: &[NodeName]| Vec::from_iter(nodes.iter().map(ToString::to_string));
     let remainders = result.remainders.news().map(|SharedRemainder { nodes, more_node_count, remainder }| {
         let updates = remainder.updates.iter().map(|update| json!({ "name": update.name, "version": update.version }));

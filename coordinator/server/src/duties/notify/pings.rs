@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use reqwest::StatusCode;
-use rollcall_ident::{UserName, WallTime};
+use rollcall_ident::{ScheduleName, WallTime};
 use rollcall_rollout::{ScheduleVerb, State};
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
@@ -27,7 +27,7 @@ const RETRY_FOR: Duration = Duration::from_hours(1);
 const UNKNOWN_CHECK: &str = "it answers `OK (not found)`, so it has no check with that id";
 
 /// A schedule, and the end of the occurrence whose call is due.
-type DuePing = (UserName, WallTime);
+type DuePing = (ScheduleName, WallTime);
 
 /// Runs one task for each call that is due.
 pub async fn send_pings(consensus: Consensus) {
@@ -73,13 +73,15 @@ fn is_in_time(due_since: WallTime, now: WallTime) -> bool {
     Duration::from_millis(now.0.abs_diff(due_since.0)) < RETRY_FOR
 }
 
-async fn call(consensus: &Consensus, name: &UserName, due_since: WallTime) -> Result<(), Failed> {
+async fn call(consensus: &Consensus, name: &ScheduleName, due_since: WallTime) -> Result<(), Failed> {
     // A deposed leader must not repeat a call of its successor.
     let view = consensus.read(Instant::now() + READ_TIMEOUT).await;
     let state = view.map_err(|_| "the leader has no quorum".to_owned())?.state;
     let ping = state.schedules().get(name).and_then(|schedule| schedule.ping.as_ref());
     let Some(ping) = ping.filter(|ping| ping.due_since == Some(due_since)) else { return Ok(()) };
-    let Secrets::Web { destination, .. } = Secrets::load(consensus, name, ping.url.key, &ping.url.sealed).await? else {
+    let Secrets::Web { destination, .. } =
+        Secrets::load(consensus, name.as_str(), ping.url.key, &ping.url.sealed).await?
+    else {
         return Err("its URL is not for HTTP".to_owned().into());
     };
     let answer = outbound::send(&destination, REQUEST_TIMEOUT, |client, url| client.get(url)).await?;

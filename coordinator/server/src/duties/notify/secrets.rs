@@ -2,7 +2,7 @@
 
 use data_encoding::{BASE64, BASE64_NOPAD};
 use ring::hmac;
-use rollcall_ident::{Feature, UserName};
+use rollcall_ident::Feature;
 use rollcall_rollout::{MessageFormat, SealingKeyId};
 use tonic::Status;
 
@@ -119,7 +119,7 @@ impl Secrets {
         &self,
         consensus: &Consensus,
         view: &View,
-        name: &UserName,
+        name: &str,
         stored: Option<(SealingKeyId, &[u8])>,
     ) -> Result<(SealingKeyId, Vec<u8>), Status> {
         if let Self::Mail(route) = self
@@ -139,8 +139,8 @@ impl Secrets {
         Ok((key.id, self.seal_with(&key, name)))
     }
 
-    fn seal_with(&self, key: &SealingKey, name: &UserName) -> Vec<u8> {
-        key.seal(name.as_str(), self.reveal().as_bytes())
+    fn seal_with(&self, key: &SealingKey, name: &str) -> Vec<u8> {
+        key.seal(name, self.reveal().as_bytes())
     }
 
     /// FORMAT: the signing key in base64, a space, and the destination.
@@ -157,19 +157,14 @@ impl Secrets {
     ///
     /// # Errors
     /// This peer lacks the key, and no other has given it.
-    pub async fn load(
-        consensus: &Consensus,
-        name: &UserName,
-        key: SealingKeyId,
-        sealed: &[u8],
-    ) -> Result<Self, String> {
+    pub async fn load(consensus: &Consensus, name: &str, key: SealingKeyId, sealed: &[u8]) -> Result<Self, String> {
         let key = outbound::load_key(consensus, key).await.map_err(|error| error.to_string())?;
         let secrets = key.and_then(|key| Self::open(&key, name, sealed));
         secrets.ok_or_else(|| format!("peer {} lacks the key that decrypts its URL", consensus.peer_id()))
     }
 
-    pub fn open(key: &SealingKey, name: &UserName, sealed: &[u8]) -> Option<Self> {
-        let text = String::from_utf8(key.open(name.as_str(), sealed)?).ok()?;
+    pub fn open(key: &SealingKey, name: &str, sealed: &[u8]) -> Option<Self> {
+        let text = String::from_utf8(key.open(name, sealed)?).ok()?;
         Some(match text.split_once(' ')? {
             (MAIL_MARK, route) => Self::Mail(Box::new(MailRoute::from_revealed(route)?)),
             (signing_key, destination) => Self::Web {

@@ -113,7 +113,7 @@ impl Sender {
             Err(error) => return self.react(&view, receiver, message, &error.to_string().into(), Duration::ZERO).await,
         };
         let Subscription { format, key, sealed, .. } = &receiver.subscription;
-        let sent = match Secrets::load(&self.consensus, &name, *key, sealed).await {
+        let sent = match Secrets::load(&self.consensus, name.as_str(), *key, sealed).await {
             Ok(Secrets::Web { destination, signing_key }) => {
                 post(&destination, &signing_key, *format, &payload, REQUEST_TIMEOUT).await
             }
@@ -284,7 +284,7 @@ pub async fn send_test(
     payload: &Payload,
     patience: Duration,
 ) -> Result<(), Failed> {
-    let route = match Secrets::load(consensus, name, *key, sealed).await? {
+    let route = match Secrets::load(consensus, name.as_str(), *key, sealed).await? {
         Secrets::Web { destination, signing_key } => {
             return post(&destination, &signing_key, *format, payload, patience.min(REQUEST_TIMEOUT)).await;
         }

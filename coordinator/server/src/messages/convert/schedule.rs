@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{Millis, Revision, StableSort as _, UserName, WallTime};
+use rollcall_ident::{Millis, Revision, ScheduleName, StableSort as _, WallTime};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     Follow, GroupPart, LeftReason, MachineResult, Node, Occurrence, OccurrenceOutcome, OccurrenceResult, PatchJob,
@@ -78,7 +78,7 @@ pub fn all(state: &State, now: WallTime) -> Vec<v1::Schedule> {
 }
 
 /// The schedule with its last `result_count` results. With more than one, it also has the histories of its worst machines.
-pub fn named(state: &State, name: &UserName, now: WallTime, result_count: usize) -> Option<v1::Schedule> {
+pub fn named(state: &State, name: &ScheduleName, now: WallTime, result_count: usize) -> Option<v1::Schedule> {
     let schedule = state.schedules().get(name)?;
     let halt = schedule.halt_in(state);
     let results =
@@ -118,7 +118,7 @@ fn group(part: &GroupPart) -> v1::ScheduledGroup {
 }
 
 /// `state` is a copy in which the schedule was set.
-pub fn preview(state: &State, name: &UserName, now: WallTime, revision: Revision) -> v1::PreviewScheduleResponse {
+pub fn preview(state: &State, name: &ScheduleName, now: WallTime, revision: Revision) -> v1::PreviewScheduleResponse {
     let schedule = &state.schedules()[name];
     let machines: Vec<_> = schedule.machines_in(state).collect();
     let groups: BTreeSet<_> = machines.iter().flat_map(|node| node.services.keys()).collect();

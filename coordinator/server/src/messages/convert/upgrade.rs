@@ -6,7 +6,7 @@ use rollcall_ident::{Digest, GroupName, Millis, ReleaseIdent};
 use rollcall_proto::v1;
 use rollcall_rollout::{PackageManager, PackageVersion, Upgrade};
 use rollcall_upgrades::Refusal;
-use rollcall_upgrades::upgrade::Intent;
+use rollcall_upgrades::upgrade::VersionOptions;
 use tonic::{Code, Status};
 
 use super::agent::{at_most, short};
@@ -22,23 +22,23 @@ const MAX_REFUSAL_BYTES: usize = 1_600;
 ///
 /// # Errors
 /// Names the first invalid field.
-pub fn upgrade_intent(request: &v1::UpgradeRequest) -> Result<(GroupName, Intent), FieldError> {
+pub fn upgrade_intent(request: &v1::UpgradeRequest) -> Result<(GroupName, VersionOptions), FieldError> {
     let to = request.to.as_deref().map(|version| match version.trim() {
         "" => Err(FieldError::new("to", "is empty; leave it out for the newest version")),
         version => short("to", version),
     });
-    let intent = Intent {
+    let intent = VersionOptions {
         to: to.transpose()?,
         from: optional("from_group", &request.from_group)?,
         min_age: request.min_age_ms.map(Millis),
         allows_one_way: request.allow_one_way,
-        ..Intent::default()
+        ..VersionOptions::default()
     };
     match &intent {
-        Intent { to: Some(_), from: Some(_), .. } => {
+        VersionOptions { to: Some(_), from: Some(_), .. } => {
             Err(FieldError::new("to", "can't go with `from_group`; give only one"))
         }
-        Intent { min_age: Some(_), from: None, .. } => Err(FieldError::new("min_age_ms", "needs `from_group`")),
+        VersionOptions { min_age: Some(_), from: None, .. } => Err(FieldError::new("min_age_ms", "needs `from_group`")),
         _ => Ok((required("group", &request.group)?, intent)),
     }
 }

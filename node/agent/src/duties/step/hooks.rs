@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rollcall_steps::{
-    Event, Failure, FailureReason, Go, Hook, InstallExit, Phase, RunToken, Setback, Shutdown, StepState, Wanted,
+    Event, Failure, FailureReason, Go, Hook, InstallExit, Phase, RunToken, Shutdown, StepState, UnfinishedHook, Wanted,
     skips_hooks,
 };
 
@@ -172,7 +172,7 @@ impl Engine {
         let left = call.filter(|_| self.open_step().is_none());
         let remark = left.map(|(hook, end)| format!("{STILL_DRAINED}: {}", end.summary(hook))).unwrap_or_default();
         self.still_drained.send_if_modified(|published| std::mem::replace(published, remark) != *published);
-        let setback = call.map(|(hook, end)| Setback {
+        let setback = call.map(|(hook, end)| UnfinishedHook {
             hook,
             text: end.summary(hook),
             failure: (hook == Hook::Undrain && end.exit != Exit::Code(NOT_YET)).then_some(FailureReason::HookFailed),

@@ -134,12 +134,12 @@ impl TaskRunner {
             let action = next.await;
             may_have_downloads = action.is_some();
             let order = action.as_ref().and_then(|action| self.order(action.id()));
-            self.node.look_timing.set_patching(order.is_some_and(|order| order.job.kind() == JobKind::Patch));
+            self.node.scan_timing.set_patching(order.is_some_and(|order| order.job.kind() == JobKind::Patch));
             match action {
                 Some(action) => self.perform(&action).await,
                 None => self.planner().discard().await,
             }
-            self.node.look_timing.set_patching(false);
+            self.node.scan_timing.set_patching(false);
         }
     }
 

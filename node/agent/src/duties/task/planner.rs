@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use rollcall_ident::{Accepted, GroupName, LeftOutReason, RolloutId};
 use rollcall_packages::{
-    Adopted, Breakage, Folders, LeftOut, Matter, NoFallback, Occasion, Omission, PatchCheck, PatchWish, Pin,
-    RebootCause, RestartRules, RollbackWish, Urgency, Warning, platform,
+    Adopted, Breakage, Folders, LeftOut, Matter, NoFallback, Omission, PatchCheck, PatchWish, Pin, RebootCause,
+    Requester, RestartRules, RollbackWish, Urgency, Warning, platform,
 };
 use rollcall_steps::{LeftOutPackage, PatchChange, PatchJob, PatchPlan, PatchRules, RebootRule, VersionSet, Warnings};
 
@@ -21,7 +21,7 @@ use crate::service::risks::PutOff;
 use crate::service::served::dead_since;
 use crate::tools::package_worker::{Question, ask, pins_of};
 
-/// BOUND: the time for a plan with a refresh, and for a look at the machine. The peer waits a little longer.
+/// BOUND: the time for a plan with a refresh, and for a scan of the machine. The peer waits a little longer.
 const QUESTION_LIMIT: Duration = Duration::from_secs(300);
 
 /// Stands for PID 1 among the restarted units.
@@ -338,7 +338,7 @@ impl Planner {
         let plan = plan.with_reboot(rules.reboot, patch.reboot.as_ref().map(ToString::to_string));
         if patch.is_empty() && plan.groups.is_empty() && !reboots && !plan.left_out.is_empty() {
             // The machine counts as done with this plan, and a schedule may end.
-            self.node.look_timing.until_reported().await;
+            self.node.scan_timing.until_reported().await;
         }
         Ok(plan.with_kernels(patch.expected_kernel.as_deref(), &rustix::system::uname().release().to_string_lossy()))
     }
@@ -369,8 +369,8 @@ pub(super) fn without_containers(units: &[String]) -> Vec<String> {
     units.iter().filter(|unit| !(unit.starts_with("rollcall-") && unit.ends_with(".scope"))).cloned().collect()
 }
 
-pub(super) fn occasion(rollout: RolloutId) -> Occasion {
-    Occasion { rollout: rollout.to_string(), release: String::new() }
+pub(super) fn occasion(rollout: RolloutId) -> Requester {
+    Requester { rollout: rollout.to_string(), release: String::new() }
 }
 
 fn own_versions(sets: &[VersionSet]) -> Vec<Pin> {

@@ -19,7 +19,7 @@ use crate::duties::roster::Services;
 use crate::duties::task::{Planner, TaskFolder};
 use crate::host::disk::Layout;
 use crate::host::task::spawn;
-use crate::program::pending::Looks;
+use crate::program::pending::Scans;
 use crate::service::sites::probe_sites;
 
 /// Runs one query at a time, because a refresh takes the package manager's lock.
@@ -30,7 +30,7 @@ pub struct Inspector {
     own_groups: Vec<String>,
     layout: Layout,
     turn: Arc<Mutex<()>>,
-    looks: Looks,
+    scans: Scans,
 }
 
 impl Inspector {
@@ -41,9 +41,9 @@ impl Inspector {
         assignments: Arc<Assignments>,
         own_groups: Vec<String>,
         layout: Layout,
-        looks: Looks,
+        scans: Scans,
     ) -> Self {
-        Self { node, assignments, own_groups, layout, turn: Arc::default(), looks }
+        Self { node, assignments, own_groups, layout, turn: Arc::default(), scans }
     }
 
     /// Answers in the background, so heartbeats and reports do not wait for the package manager.
@@ -65,7 +65,7 @@ impl Inspector {
         let layout = self.layout.clone();
         let planner = (query.patch.is_some() || query.risks)
             .then(|| Planner::new(Arc::clone(&self.node), services.clone(), &TaskFolder::of(&layout)));
-        let lister = query.updates.is_some().then(|| (self.looks.clone(), services.clone()));
+        let lister = query.updates.is_some().then(|| (self.scans.clone(), services.clone()));
         let node = Arc::clone(&self.node);
         let contexts: Vec<_> = services.managed.values().map(|service| Arc::clone(service.context())).collect();
         spawn(async move {
@@ -90,13 +90,13 @@ impl Inspector {
                     Err(problem) => inventory.problem = problem,
                 }
             }
-            if let Some((asked, (looks, services))) = query.updates.as_ref().zip(lister) {
+            if let Some((asked, (scans, services))) = query.updates.as_ref().zip(lister) {
                 let refusal = "the node is not managed, so it reports no updates";
                 let list = match inventory.managed {
                     true if query.refresh || !asked.cve.is_empty() => {
-                        looks.ask_sources(asked, query.refresh, &services, &turn).await
+                        scans.ask_sources(asked, query.refresh, &services, &turn).await
                     }
-                    true => looks.list(asked, &services).await,
+                    true => scans.list(asked, &services).await,
                     false => Err(refusal.to_owned()),
                 };
                 match list {

@@ -18,10 +18,10 @@ use crate::host::process::Process;
 /// An installation or a refresh counts as over when it has written nothing for this long.
 const QUIET: Duration = Duration::from_secs(2);
 
-/// BOUND: how long changes without a pause put a look off.
+/// BOUND: how long changes without a pause put a scan off.
 const LONGEST_DELAY: Duration = Duration::from_secs(300);
 
-/// BOUND: the processes that are watched. The end of one causes a look, which names the next ones.
+/// BOUND: the processes that are watched. The end of one causes a scan, which names the next ones.
 const MAX_PROCESSES: usize = 64;
 
 /// The changes since one moment.

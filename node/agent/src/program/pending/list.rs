@@ -1,4 +1,4 @@
-//! Answers a query for the names of the pending updates, from the last look.
+//! Answers a query for the names of the pending updates, from the last scan.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,14 +10,14 @@ use rollcall_proto::v1;
 use tokio::sync::{Notify, watch};
 
 use super::summary::{owner_of, packages_of_groups, summarize};
-use super::{LIMIT, Look};
+use super::{LIMIT, LatestScan};
 use crate::context::node::NodeContext;
 use crate::duties::roster::Services;
 use crate::duties::task::class_of;
 use crate::service::risks::PutOff;
 use crate::tools::package_worker::{Question, ask};
 
-/// BOUND: the wait for a look that is due. The peer waits a second longer.
+/// BOUND: the wait for a scan that is due. The peer waits a second longer.
 const PATIENCE: Duration = Duration::from_secs(6);
 
 /// BOUND: these let the answer fit into one message.
@@ -25,16 +25,16 @@ const MAX_PACKAGES: usize = 5_000;
 const MAX_INSTALLED: usize = 10_000;
 pub(super) const MAX_UNITS: usize = 20;
 
-/// Follows the agent's looks.
+/// Follows the agent's scans.
 #[derive(Debug, Clone)]
-pub struct Looks {
-    pub(super) latest: watch::Receiver<Look>,
+pub struct Scans {
+    pub(super) latest: watch::Receiver<LatestScan>,
     pub(super) node: Arc<NodeContext>,
     pub(super) folders: Folders,
     pub(super) outdated: Arc<Notify>,
 }
 
-impl Looks {
+impl Scans {
     /// # Errors
     /// Why the agent can't name them now.
     pub async fn list(mut self, query: &v1::UpdatesQuery, services: &Services) -> Result<v1::UpdateList, String> {
@@ -42,7 +42,7 @@ impl Looks {
             return if query.is_current {
                 Ok(v1::UpdateList { is_scanning: true, ..v1::UpdateList::default() })
             } else {
-                Err("its packages are changing, or its agent still looks at them; ask again".to_owned())
+                Err("its packages are changing, or its agent still scans them; ask again".to_owned())
             };
         };
         let (found, context) = found?;
@@ -90,16 +90,16 @@ impl Looks {
         v1::MissingKernel { release, is_passed_over, failure }
     }
 
-    /// The last look, or the one that is due. One that `is_current` follows the last installation and the last refresh.
+    /// The last scan, or the one that is due. One that `is_current` follows the last installation and the last refresh.
     pub(super) async fn next(
         &mut self,
         is_current: bool,
     ) -> Result<(Arc<Result<Pending, String>>, ScanContext), String> {
         loop {
             if self.latest.borrow().is_none() {
-                self.node.look_timing.request_look();
+                self.node.scan_timing.request_scan();
             }
-            let found = self.latest.wait_for(Option::is_some).await.ok().and_then(|look| look.clone());
+            let found = self.latest.wait_for(Option::is_some).await.ok().and_then(|scan| scan.clone());
             let found = found.ok_or("its agent does not report on system packages")?;
             let Some(pending) = Result::as_ref(&found).ok().filter(|_| is_current) else {
                 return Ok((found, ScanContext::default()));

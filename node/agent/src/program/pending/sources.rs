@@ -8,7 +8,7 @@ use rollcall_proto::v1;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
-use super::Looks;
+use super::Scans;
 use super::list::MAX_UNITS;
 use super::summary::packages_of_groups;
 use crate::duties::roster::Services;
@@ -21,7 +21,7 @@ const LIMIT: Duration = Duration::from_secs(300);
 const MAX_ITEMS: usize = 100;
 const MAX_TEXT_CHARS: usize = 300;
 
-impl Looks {
+impl Scans {
     /// `turn` keeps other queries from using the package manager meanwhile.
     ///
     /// # Errors

@@ -1,4 +1,4 @@
-//! Cuts the result of a look down to what the cluster stores.
+//! Cuts the result of a scan down to what the cluster stores.
 
 use std::collections::BTreeMap;
 use std::time::UNIX_EPOCH;

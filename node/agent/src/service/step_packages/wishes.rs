@@ -3,7 +3,7 @@
 use std::fs::File;
 
 use rollcall_ident::{GroupName, ReleaseIdent, RolloutId};
-use rollcall_packages::{Claim, Folders, Occasion, Plan, Protected, Wanted, Wish};
+use rollcall_packages::{Claim, Folders, Plan, Protected, Requester, Wanted, Wish};
 use rollcall_steps::{Hook, Member};
 
 use crate::context::service::ServiceContext;
@@ -14,8 +14,8 @@ use crate::tools::releases::Release;
 impl ServiceContext {
     /// Identifies the installation of a release by a rollout.
     #[must_use]
-    pub fn occasion(rollout: Option<RolloutId>, release: &ReleaseIdent) -> Occasion {
-        Occasion { rollout: rollout.map(|id| id.to_string()).unwrap_or_default(), release: release.bare().to_string() }
+    pub fn occasion(rollout: Option<RolloutId>, release: &ReleaseIdent) -> Requester {
+        Requester { rollout: rollout.map(|id| id.to_string()).unwrap_or_default(), release: release.bare().to_string() }
     }
 
     /// Where the service and its neighbours keep the records of their transactions.
@@ -44,7 +44,7 @@ impl ServiceContext {
 
     /// A wish for these packages that respects the neighbours' targets, except those of `going_back`.
     #[must_use]
-    pub fn wish_for(&self, packages: Vec<Wanted>, occasion: Occasion, going_back: &[GroupName]) -> Wish {
+    pub fn wish_for(&self, packages: Vec<Wanted>, occasion: Requester, going_back: &[GroupName]) -> Wish {
         let mut claims = Vec::new();
         for neighbour in self.neighbours() {
             let (group, is_waived) = (neighbour.group.to_string(), going_back.contains(&neighbour.group));

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use rollcall_packages::{
-    CheckTime, Container, Folders, GuardedUnits, Occasion, PatchWish, Pin, RestartRules, SurveyRequest, Wanted, Wish,
+    CheckTime, Container, Folders, GuardedUnits, PatchWish, Pin, Requester, RestartRules, SurveyRequest, Wanted, Wish,
 };
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,7 @@ pub(crate) enum Job {
     /// Does the task, and then becomes the hook. Standard input may be the package manager's lock.
     Work { folders: Folders, task: Task, hook: Option<PathBuf> },
     /// Installs the patch that is prepared for this occasion. Standard input may be the package manager's lock.
-    Patch { folders: Folders, occasion: Occasion, units: GuardedUnits },
+    Patch { folders: Folders, occasion: Requester, units: GuardedUnits },
     /// Prints the answer as JSON.
     Answer(Question),
 }
@@ -32,7 +32,7 @@ pub enum Task {
     /// Plans and installs at once, after another release's hook has changed the packages.
     Reinstall(Wish, GuardedUnits),
     /// Takes back what was installed for this occasion.
-    GoBack(Occasion, GuardedUnits),
+    GoBack(Requester, GuardedUnits),
     /// Starts the other services that a failed installation has left stopped.
     StartOwedUnits,
 }

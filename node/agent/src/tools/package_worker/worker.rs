@@ -8,7 +8,7 @@ use std::process::{ExitCode, Stdio};
 use std::time::Duration;
 
 use rollcall_packages::{
-    Error, Folders, GuardedUnits, Occasion, PatchPlan, PatchWish, Plan, Transactions, find_stale, retry_while_busy,
+    Error, Folders, GuardedUnits, PatchPlan, PatchWish, Plan, Requester, Transactions, find_stale, retry_while_busy,
     run_guarded_systemctl, survey,
 };
 use rustix::process::Signal;
@@ -171,11 +171,11 @@ fn prepare_patch(folders: Folders, wish: &PatchWish) -> Result<PatchPlan, Error>
 }
 
 /// The arguments with which [`PROGRAM`] installs a prepared patch.
-pub(crate) fn patch_arguments(folders: Folders, occasion: Occasion, units: GuardedUnits) -> Vec<String> {
+pub(crate) fn patch_arguments(folders: Folders, occasion: Requester, units: GuardedUnits) -> Vec<String> {
     Job::Patch { folders, occasion, units }.to_arguments()
 }
 
-fn install_patch(folders: Folders, occasion: &Occasion, units: &GuardedUnits) -> Result<(), Error> {
+fn install_patch(folders: Folders, occasion: &Requester, units: &GuardedUnits) -> Result<(), Error> {
     let patch = folders.prepared_patch()?.filter(|patch| patch.plan.occasion == *occasion);
     let patch = patch.ok_or(Error::Failed("the plan of the installation is lost".to_owned()))?;
     let transactions = Transactions::open(folders)?;

@@ -141,7 +141,7 @@ fn downloads_for(
     builds: &[Build],
     shelf: &Shelf,
 ) -> Result<Vec<Download>> {
-    let updates = manager.updates(installed, Asker::Look)?;
+    let updates = manager.updates(installed, Asker::Scan)?;
     // That is the name of a release, and no source has it as a package.
     let newer_release = manager.newer_release(installed)?;
     let sizes = manager.changelogs().sizes()?;

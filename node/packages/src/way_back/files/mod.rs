@@ -30,7 +30,7 @@ use self::undo::Undo;
 use super::{KeptInstallation, KeptInstallations, OneWay, Undone};
 use crate::apt::has_checksum;
 use crate::error::{Error, Result};
-use crate::history::Occasion;
+use crate::history::Requester;
 use crate::manager::Installed;
 use crate::plan::{Change, Plan};
 use crate::store::{append_lines, entries_of, load_json, remove_file, store_json};
@@ -236,7 +236,7 @@ impl Transactions {
     }
 
     /// Also removes the folders of the oldest rollbacks.
-    fn folder_for_overwritten(&self, occasion: &Occasion) -> Result<PathBuf> {
+    fn folder_for_overwritten(&self, occasion: &Requester) -> Result<PathBuf> {
         let all = self.folders.records.join(FOLDER).join(OVERWRITTEN);
         let mut folders = entries_of(&all)?;
         folders.stable_sort_by_key(|folder| folder.metadata().and_then(|found| found.modified()).ok());
@@ -248,7 +248,7 @@ impl Transactions {
 
     fn store_differences(
         &self,
-        occasion: &Occasion,
+        occasion: &Requester,
         mut sentences: Vec<String>,
         staying_versions: Vec<String>,
     ) -> Result<()> {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rollcall_ident::{KeyId, TrialFailure, UserName};
+use rollcall_ident::{KeyId, ScheduleName, TrialFailure};
 use rollcall_rollout::{
     Applied, Command, LackedUpdate, MachineScan, MessageFormat, MissingKernel, NotifyCommand, PendingUpdates, Proposal,
     PutOff, Rejection, Report, ScannedUpdate, ScheduleVerb, SealedUrl, SealingKeyId, SubscriptionPatch, UpdateObstacle,
@@ -28,7 +28,7 @@ pub fn upgrade_agents(world: &mut World, names: &str) {
 /// A finding is `silent`, `failed`, `dead-source`, `no-marks`, `no-system`, `reboot`, `old:UNIT`, `risk:NAME`, `job:NAME`, or a package with
 /// `pending:`, `held:`, `excluded:`, `blocked:`, `adopted:`, `other:` or `unmarked:` before it, and perhaps `@VERSION` after it.
 /// A kernel's release has `fell-back:`, `passed-over:` or `unbooted:` before it. The agents also report their counts.
-pub fn bring_scans(world: &mut World, name: &UserName, words: &[&str]) -> Applied {
+pub fn bring_scans(world: &mut World, name: &ScheduleName, words: &[&str]) -> Applied {
     let schedule = world.state.schedules()[name].clone();
     let asked: Vec<_> = schedule.machines_to_scan(&world.state).map(|node| (node.id, node.name.to_string())).collect();
     let mut scans = Vec::new();
@@ -109,13 +109,13 @@ fn counts_of(scan: &MachineScan) -> PendingUpdates {
 }
 
 /// Sets the schedule again, with a ping.
-pub fn add_ping(world: &mut World, name: &UserName) -> Applied {
+pub fn add_ping(world: &mut World, name: &ScheduleName) -> Applied {
     let url = SealedUrl { key: SealingKeyId::File(KeyId([1; 32])), sealed: vec![1] };
     world.propose(ScheduleVerb::SetWithPing(world.state.schedules()[name].spec.clone(), Some(url)).on(name))
 }
 
 /// The leader has made the call that is due, or has given up.
-pub fn note_ping(world: &mut World, name: &UserName, problem: Option<&str>) -> Applied {
+pub fn note_ping(world: &mut World, name: &ScheduleName, problem: Option<&str>) -> Applied {
     let due_since = world.state.schedules()[name].ping.as_ref().unwrap().due_since.unwrap();
     world.propose_as(Proposal::internal(
         ScheduleVerb::NotePing { due_since, problem: problem.map(str::to_owned) }.on(name),

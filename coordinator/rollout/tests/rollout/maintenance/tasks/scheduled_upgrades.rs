@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
-use rollcall_ident::{ReleaseIdent, UserName};
+use rollcall_ident::{ReleaseIdent, ScheduleName};
 use rollcall_rollout::{
     Adoption, Applied, AssignmentPatch, Command, GroupOutcome, GroupVerdict, PendingUpdates, PlannedUpgrade, Report,
     ScheduleVerb,
@@ -83,7 +83,7 @@ const FINDINGS: &[&str] = &[
 
 /// Performs `store VERSION [HOP…]` and `adopt`, or what the leader has found for the group: `upgrade BASE VERSION [excess]`, or
 /// `group OUTCOME [older-hooks]`.
-pub fn perform(world: &mut World, name: &UserName, words: &[&str], unasked: Option<&str>) -> Applied {
+pub fn perform(world: &mut World, name: &ScheduleName, words: &[&str], unasked: Option<&str>) -> Applied {
     let schedule = world.state.schedules().get(name).cloned();
     let occurrence =
         schedule.as_ref().and_then(|schedule| Some(schedule.running.as_ref()?.revision)).unwrap_or_default();

@@ -6,7 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::RngSeed;
-use rollcall_ident::{Millis, UserName};
+use rollcall_ident::{Millis, ScheduleName};
 use rollcall_rollout::{
     Applied, Command, Follow, PatchJob, PatchRules, PendingUpdates, Proposal, Report, ScheduleSpec, ScheduleVerb,
     Selector, machine_results, machines_worst_first, schedule_effects, schedule_obstacles, schedule_warnings,
@@ -36,7 +36,7 @@ pub const TIMES: &[&str] = &[
     "wall back 1d",
 ];
 
-fn nightly() -> UserName {
+fn nightly() -> ScheduleName {
     "nightly".parse().unwrap()
 }
 

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::RngSeed;
-use rollcall_ident::UserName;
+use rollcall_ident::ScheduleName;
 use rollcall_rollout::{
     Applied, Command, Following, Loss, Offer, OfferKey, PatchedVersion, PendingPackage, Proposal, Report, ScheduleVerb,
     VersionSets,
@@ -21,7 +21,7 @@ const PLATFORM: &str = "debian-12/amd64";
 const FLEET: &str = "needs abcd redis.default; bare e; connect e; schedule scanning abcde; schedule platforms
     schedule set daily 01:00 1h nodes=e name=staging; schedule set daily 03:00 3h follow=staging";
 
-fn staging() -> UserName {
+fn staging() -> ScheduleName {
     "staging".parse().unwrap()
 }
 
@@ -32,7 +32,7 @@ fn staging() -> UserName {
 /// - `offers PACKAGE=INSTALLED:OFFERED,…` decides. A `@` follows a package of the group, `fix:PACKAGE=VERSION` is for a broken
 ///   machine, and `cheat` passes the newest versions.
 /// - `unit-fails NODE [PACKAGE…]` blames the latest patch, and `unit-runs NODE` ends that.
-pub fn perform(world: &mut World, name: &UserName, words: &[&str]) -> Option<Applied> {
+pub fn perform(world: &mut World, name: &ScheduleName, words: &[&str]) -> Option<Applied> {
     match words {
         ["platforms"] => {
             for node in Vec::from_iter(world.machines.keys().cloned()) {
@@ -80,7 +80,7 @@ fn note_versions(world: &mut World, words: &[&str]) -> Applied {
     world.propose_as(Proposal::internal(ScheduleVerb::NoteVersions { present, gone }.on(&staging())))
 }
 
-fn note_offers(world: &mut World, name: &UserName, words: &[&str]) -> Applied {
+fn note_offers(world: &mut World, name: &ScheduleName, words: &[&str]) -> Applied {
     let schedule = &world.state.schedules()[name];
     let following = Following::of(&world.state, schedule, None, world.wall_time()).unwrap();
     let mut offers = Vec::new();
@@ -111,7 +111,7 @@ fn note_offers(world: &mut World, name: &UserName, words: &[&str]) -> Applied {
 }
 
 /// Like `[curl passes 2.0 untried] [libssl3 waits: …]`.
-pub fn offers_in_words(world: &World, name: &UserName) -> String {
+pub fn offers_in_words(world: &World, name: &ScheduleName) -> String {
     let words = |(key, offer): (&OfferKey, &Offer)| {
         let clauses = [
             offer.passed.as_ref().map(|version| format!("passes {version}")),

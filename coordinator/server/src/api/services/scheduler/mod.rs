@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use rollcall_ident::{GroupName, NodeId, Revision, UserName};
+use rollcall_ident::{GroupName, NodeId, Revision, ScheduleName};
 use rollcall_rollout::{GroupVerdict, Proposal, ScheduleVerb, State, VersionSets};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
@@ -44,7 +44,7 @@ const LONGEST_WAIT_FOR_GROUPS: Duration = Duration::from_secs(60);
 /// A part of an occurrence that needs the leader.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct DuePart {
-    name: UserName,
+    name: ScheduleName,
     occurrence: Revision,
     kind: PartKind,
 }
@@ -164,7 +164,12 @@ impl Scheduler {
         upgrade.decide(&self.api, &self.sessions, slot).await
     }
 
-    async fn try_to_patch(&self, consensus: &Consensus, name: &UserName, occurrence: Revision) -> Result<(), Status> {
+    async fn try_to_patch(
+        &self,
+        consensus: &Consensus,
+        name: &ScheduleName,
+        occurrence: Revision,
+    ) -> Result<(), Status> {
         let state = consensus.state().state;
         let Some(schedule) = state.schedules().get(name) else { return Ok(()) };
         // A machine whose package manager is locked plans again in the patch, so nobody waits for it here.

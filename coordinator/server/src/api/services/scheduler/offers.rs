@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use rollcall_ident::{GroupName, NodeId, Revision, StableSort as _, UserName};
+use rollcall_ident::{GroupName, NodeId, Revision, ScheduleName, StableSort as _};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     Following, KeepGoingOrder, Node, Offer, OfferKey, PatchRules, PendingPackage, Proposal, RolloutStatus, Schedule,
@@ -36,7 +36,7 @@ impl Scheduler {
     pub(super) async fn try_to_choose(
         &self,
         consensus: &Consensus,
-        name: &UserName,
+        name: &ScheduleName,
         occurrence: Revision,
     ) -> Result<(), Status> {
         self.await_staging(consensus, name, occurrence).await;
@@ -82,7 +82,7 @@ impl Scheduler {
     }
 
     /// Two schedules with the same window begin together. A version that staging is about to replace may be gone from the sources.
-    async fn await_staging(&self, consensus: &Consensus, name: &UserName, occurrence: Revision) {
+    async fn await_staging(&self, consensus: &Consensus, name: &ScheduleName, occurrence: Revision) {
         let mut applied = consensus.applied();
         loop {
             let view = applied.current();
@@ -274,7 +274,7 @@ fn add_new_packages(offers: &mut Offers, following: &Following<'_>, plans: &Plan
 }
 
 /// Marks the versions that have passed, but that a machine can install only together with one that has not.
-fn mark_dependents(offers: &mut Offers, staging: &UserName, newest: &Plans, bound: &Plans) {
+fn mark_dependents(offers: &mut Offers, staging: &ScheduleName, newest: &Plans, bound: &Plans) {
     let blocked_in = |plan: &v1::PatchPlan| -> BTreeSet<String> {
         plan.left_out.iter().filter(|package| package.reason == "blocked").map(|package| package.name.clone()).collect()
     };

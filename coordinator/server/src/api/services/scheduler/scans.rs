@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::TryStreamExt as _;
-use rollcall_ident::{NodeId, Revision, UserName};
+use rollcall_ident::{NodeId, Revision, ScheduleName};
 use rollcall_proto::v1;
 use rollcall_rollout::{MachineScan, Proposal, ScheduleVerb, State};
 use tokio::time::{Instant, sleep};
@@ -30,7 +30,7 @@ impl Scheduler {
     pub(super) async fn try_to_scan(
         &self,
         consensus: &Consensus,
-        name: &UserName,
+        name: &ScheduleName,
         occurrence: Revision,
     ) -> Result<(), Status> {
         let state = consensus.state().state;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use rollcall_ident::{NodeName, UserName};
+use rollcall_ident::{NodeName, ScheduleName};
 use rollcall_proto::v1;
 use rollcall_rollout::{Node, PatchedVersion, Proposal, ScheduleVerb, StagingRecord, State};
 use tokio::time::{Instant, sleep};
@@ -35,7 +35,7 @@ pub(super) struct Survey {
 
 impl Scheduler {
     /// Surveys the machines after each of their changes. It ends only with an error.
-    pub(super) async fn watch_staging(&self, consensus: &Consensus, name: &UserName) -> Result<(), Status> {
+    pub(super) async fn watch_staging(&self, consensus: &Consensus, name: &ScheduleName) -> Result<(), Status> {
         let changed_at = |state: &State| Some(state.schedules().get(name)?.as_staging.as_ref()?.changed_at);
         let mut applied = consensus.applied();
         let mut pause = SHORTEST_PAUSE;
@@ -59,7 +59,7 @@ impl Scheduler {
     }
 
     /// Brings the record up to date.
-    pub(super) async fn survey_staging(&self, consensus: &Consensus, name: &UserName) -> Result<Survey, Status> {
+    pub(super) async fn survey_staging(&self, consensus: &Consensus, name: &ScheduleName) -> Result<Survey, Status> {
         let state = consensus.state().state;
         let Some(staging) = state.schedules().get(name) else { return Ok(Survey::default()) };
         let (out, in_service): (Vec<&Node>, Vec<&Node>) =

@@ -21,7 +21,7 @@ use rollcall_proto::v1::plan_upgrade_response::Kind;
 use rollcall_proto::v1::upgrade_service_server::UpgradeService;
 use rollcall_rollout::{Command, Upgrade};
 use rollcall_upgrades::Refusal;
-use rollcall_upgrades::upgrade::Intent;
+use rollcall_upgrades::upgrade::VersionOptions;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Request, Response, Status};
@@ -46,7 +46,7 @@ type Started = Result<Response<v1::StartRolloutResponse>, Status>;
 /// A checked request to start.
 struct Start {
     group: GroupName,
-    intent: Intent,
+    intent: VersionOptions,
     plan_id: PlanId,
     options: Option<v1::WriteOptions>,
     /// The same for every try.

@@ -7,7 +7,7 @@ use rollcall_planning::upgrade::{Base, Edits, Lists, Planning, Subject};
 use rollcall_proto::v1;
 use rollcall_proto::v1::plan_upgrade_response::Kind;
 use rollcall_rollout::{Command, Proof, Upgrade, VersionCopy, preview_upgrade};
-use rollcall_upgrades::upgrade::{Excess, Intent};
+use rollcall_upgrades::upgrade::{Excess, VersionOptions};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
@@ -37,7 +37,7 @@ pub(super) struct Ready {
 pub(super) async fn make(
     host: &Host,
     group: &GroupName,
-    intent: &Intent,
+    intent: &VersionOptions,
     lists: Lists,
     made_at: WallTime,
 ) -> Result<Planned, PlanError> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use futures::FutureExt as _;
-use rollcall_ident::{GroupName, NodeName, Revision, UserName};
+use rollcall_ident::{GroupName, NodeName, Revision, ScheduleName};
 use rollcall_planning::Cluster as _;
 use rollcall_planning::upgrade::{Lists, WAIVED_AGE};
 use rollcall_proto::v1::{self, UpgradeVerdict};
@@ -12,7 +12,7 @@ use rollcall_rollout::{
     ScheduleRejection, ScheduleVerb, State, shortened,
 };
 use rollcall_upgrades::Refusal;
-use rollcall_upgrades::upgrade::{Fate, Intent};
+use rollcall_upgrades::upgrade::{Fate, VersionOptions};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::time::Instant;
@@ -31,7 +31,7 @@ const MAX_PROBLEM: usize = 400;
 
 /// One try for one group.
 pub struct ScheduledUpgrade<'a> {
-    pub name: &'a UserName,
+    pub name: &'a ScheduleName,
     pub schedule: &'a Schedule,
     pub occurrence: Revision,
     pub group: &'a GroupName,
@@ -158,13 +158,13 @@ impl ScheduledUpgrade<'_> {
         let related_groups = self.state.trusted_groups_with_same_system_package(&self.state.groups()[self.group]);
         let paused = self.state.upgrade_awaiting_fix(self.group);
         let replaced_rollout = paused.map(|paused| paused.id.to_string());
-        let intent = Intent {
+        let intent = VersionOptions {
             is_scheduled: true,
             waives_age_after: Some(self.schedule.spec.waives_age_after()),
             only_catches_up,
             related_groups,
             replaced_rollout,
-            ..Intent::default()
+            ..VersionOptions::default()
         };
         let lists = if only_catches_up { Lists::Present } else { Lists::Refreshed };
         let Planned { plan, ready } = self.plan_with_least_waiver(host, &intent, lists).await?;
@@ -213,13 +213,18 @@ impl ScheduledUpgrade<'_> {
     }
 
     /// A version that has its age goes before one that needs the waiver, as long as the sources have it.
-    async fn plan_with_least_waiver(&self, host: &Host, intent: &Intent, lists: Lists) -> Result<Planned, PlanError> {
+    async fn plan_with_least_waiver(
+        &self,
+        host: &Host,
+        intent: &VersionOptions,
+        lists: Lists,
+    ) -> Result<Planned, PlanError> {
         let now = host.caller.wall_time();
         let planned = plan::make(host, self.group, intent, lists, now).boxed().await?;
         if !planned.plan.summary.ends_with(WAIVED_AGE) {
             return Ok(planned);
         }
-        let strict = Intent { waives_age_after: None, ..intent.clone() };
+        let strict = VersionOptions { waives_age_after: None, ..intent.clone() };
         match plan::make(host, self.group, &strict, Lists::Present, now).boxed().await {
             Ok(aged @ Planned { ready: Some(_), .. }) => Ok(aged),
             Ok(_) | Err(PlanError::Refused(_)) => Ok(planned),

@@ -29,7 +29,7 @@ impl TaskRunner {
             let withdrawn = sequencer.until(|sequence| (sequence.tasks.due_unit_check() != Some(check)).then_some(()));
             let checked = async {
                 if check.is_in_turn && self.has_left_updates_out() {
-                    self.node.look_timing.until_reported().await;
+                    self.node.scan_timing.until_reported().await;
                 }
                 let limit = self.node.serving_deadline.min(LONGEST_ANSWER);
                 // Its request is withdrawn then.

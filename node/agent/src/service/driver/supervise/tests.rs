@@ -49,7 +49,7 @@ fn context(dir: &Path) -> Arc<ServiceContext> {
         in_use: Mutex::default(),
         sequencer: Sequencer::new(boot_id().unwrap()),
         sites: Default::default(),
-        look_timing: Default::default(),
+        scan_timing: Default::default(),
         metrics: Metrics::default(),
     };
     let group: GroupName = "app.default".parse().unwrap();

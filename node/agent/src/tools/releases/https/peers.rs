@@ -32,7 +32,7 @@ const MESSAGE_BYTES: usize = 2 << 20;
 
 /// Why one peer did not give the archive.
 #[derive(Debug, thiserror::Error)]
-enum Setback {
+enum PeerFailure {
     #[error("it does not store the release")]
     NotStored,
     /// With the digest of what the peer sent, unless it noticed the damage itself.
@@ -48,7 +48,7 @@ enum Setback {
     Local(#[from] FetchError),
 }
 
-impl From<Status> for Setback {
+impl From<Status> for PeerFailure {
     fn from(status: Status) -> Self {
         match status.code() {
             // Only an error of the transport has a source. Its text varies.
@@ -98,7 +98,7 @@ impl Download {
         let dialer = dialer.ok_or_else(unconnected)?;
         let name = blake3::hash(self.ident.to_string().as_bytes());
         let mut partial = Partial::open(self.store.downloads().join(format!("peers-{name}")));
-        let mut setbacks = BTreeMap::new();
+        let mut failures = BTreeMap::new();
         // BOUND: each round but the last leaves the file longer, and `max_size` limits it.
         loop {
             let length = partial.hasher.count();
@@ -109,18 +109,18 @@ impl Download {
                 }
                 match self.get_from_peer(dialer, endpoint, &mut partial, mismatches).await {
                     Ok(digest) => return Ok(Staged::downloaded(partial.folder, Some(digest))),
-                    Err(Setback::Local(_)) if self.store.has(&self.ident, expected) => {
+                    Err(PeerFailure::Local(_)) if self.store.has(&self.ident, expected) => {
                         return Ok(Staged::at(Source::Peers));
                     }
-                    Err(Setback::Local(error)) => return Err(error),
-                    Err(setback) => {
-                        tracing::debug!(endpoint, release = %self.ident, %setback, "no download from this peer");
-                        setbacks.insert(endpoint, setback);
+                    Err(PeerFailure::Local(error)) => return Err(error),
+                    Err(failure) => {
+                        tracing::debug!(endpoint, release = %self.ident, %failure, "no download from this peer");
+                        failures.insert(endpoint, failure);
                     }
                 }
             }
             if partial.hasher.count() <= length {
-                return Err(self.failed(problem_of(&setbacks)));
+                return Err(self.failed(problem_of(&failures)));
             }
         }
     }
@@ -132,16 +132,16 @@ impl Download {
         endpoint: &str,
         partial: &mut Partial,
         mismatches: &mut Mismatches,
-    ) -> Result<Digest, Setback> {
+    ) -> Result<Digest, PeerFailure> {
         let copy = format!("{endpoint}/{}", self.ident);
         if mismatches.current(&copy, Instant::now()).is_some() {
-            return Err(Setback::Damaged(None));
+            return Err(PeerFailure::Damaged(None));
         }
         // BOUND: the second round begins at zero, and is the last.
         loop {
             let offset = partial.hasher.count();
             let outcome = self.complete_from(dialer, endpoint, partial).await;
-            let Err(Setback::Damaged(found)) = outcome else { return outcome };
+            let Err(PeerFailure::Damaged(found)) = outcome else { return outcome };
             partial.discard();
             // The wrong bytes of a resumed file may have come from elsewhere.
             if offset == 0 {
@@ -159,13 +159,13 @@ impl Download {
         dialer: &PeerDialer,
         endpoint: &str,
         partial: &mut Partial,
-    ) -> Result<Digest, Setback> {
+    ) -> Result<Digest, PeerFailure> {
         let offset = partial.hasher.count();
-        let channel = dialer.connect(endpoint).await.map_err(Setback::Failed)?;
+        let channel = dialer.connect(endpoint).await.map_err(PeerFailure::Failed)?;
         let mut client = StoreServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES);
         let request = v1::DownloadRequest { ident: self.ident.to_string(), offset };
         let mut stream = self.unless_stalled(client.download(request)).await?.into_inner();
-        let invalid = || Setback::Failed("its answer is not one that this agent knows".to_owned());
+        let invalid = || PeerFailure::Failed("its answer is not one that this agent knows".to_owned());
         let Some(Kind::Stored(stored)) = self.next(&mut stream).await? else { return Err(invalid()) };
         let digest: Digest = stored.digest.parse().map_err(|_| invalid())?;
         let format = ArchiveFormat::from_name(&stored.format).ok_or_else(invalid)?;
@@ -177,14 +177,14 @@ impl Download {
             while let Some(message) = self.next(&mut stream).await? {
                 let Kind::Chunk(chunk) = message else { return Err(invalid()) };
                 if partial.hasher.update(&chunk).count() > stored.size_bytes {
-                    return Err(Setback::Damaged(None));
+                    return Err(PeerFailure::Damaged(None));
                 }
                 sink.write(&chunk).await?;
             }
         }
         let found = Digest(partial.hasher.finalize().into());
         if found != digest {
-            return Err(Setback::Damaged(Some(found)));
+            return Err(PeerFailure::Damaged(Some(found)));
         }
         self.lay_out(partial, format)?;
         Ok(digest)
@@ -200,25 +200,25 @@ impl Download {
         }
     }
 
-    async fn next(&self, stream: &mut Streaming<v1::DownloadResponse>) -> Result<Option<Kind>, Setback> {
+    async fn next(&self, stream: &mut Streaming<v1::DownloadResponse>) -> Result<Option<Kind>, PeerFailure> {
         Ok(self.unless_stalled(stream.message()).await?.and_then(|message| message.kind))
     }
 
-    async fn unless_stalled<T>(&self, work: impl Future<Output = Result<T, Status>>) -> Result<T, Setback> {
-        let stalled = |_| Setback::Failed("no data arrived within `stall_timeout`".to_owned());
+    async fn unless_stalled<T>(&self, work: impl Future<Output = Result<T, Status>>) -> Result<T, PeerFailure> {
+        let stalled = |_| PeerFailure::Failed("no data arrived within `stall_timeout`".to_owned());
         Ok(timeout(self.settings.stall_timeout, work).await.map_err(stalled)??)
     }
 }
 
 /// Sums up why no peer gave the archive. The text does not depend on the order in which they were asked.
-fn problem_of(setbacks: &BTreeMap<&String, Setback>) -> DownloadProblem {
+fn problem_of(failures: &BTreeMap<&String, PeerFailure>) -> DownloadProblem {
     // A peer asks the leader before it says that.
-    if setbacks.values().any(|setback| matches!(setback, Setback::NotStored)) {
+    if failures.values().any(|failure| matches!(failure, PeerFailure::NotStored)) {
         return DownloadProblem::NotStored;
     }
-    if setbacks.values().all(|setback| matches!(setback, Setback::Damaged(_) | Setback::Missing)) {
+    if failures.values().all(|failure| matches!(failure, PeerFailure::Damaged(_) | PeerFailure::Missing)) {
         return DownloadProblem::Damaged;
     }
-    let causes: Vec<_> = setbacks.iter().map(|(endpoint, setback)| format!("{endpoint}: {setback}")).collect();
+    let causes: Vec<_> = failures.iter().map(|(endpoint, failure)| format!("{endpoint}: {failure}")).collect();
     DownloadProblem::NoPeer(causes.join("; "))
 }

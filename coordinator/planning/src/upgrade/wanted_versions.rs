@@ -1,11 +1,11 @@
-//! Finds the versions that an [`Aim`] stands for.
+//! Finds the versions that a [`VersionOrigin`] stands for.
 
 use std::collections::BTreeSet;
 
 use rollcall_ident::{GroupName, Millis};
 use rollcall_proto::v1::{self, Health};
 use rollcall_release::recipes::{Recipe, VERSION, Values};
-use rollcall_upgrades::upgrade::{Aim, Intent, Proven, Source, Wish};
+use rollcall_upgrades::upgrade::{Proven, Source, VersionOptions, VersionOrigin, WantedVersions};
 use rollcall_upgrades::{Manager, Pins, Refusal, is_named};
 
 use super::history::{self, age_of};
@@ -14,29 +14,29 @@ use crate::{Cluster, bare_release};
 
 /// `package` is the group's own system package, and `present` has the versions of its release.
 pub(super) async fn resolve<C: Cluster>(
-    intent: &Intent,
+    intent: &VersionOptions,
     subject: &Subject,
     changes_settings: bool,
     (package, present, manager): (&str, &Pins, Manager),
     cluster: &C,
-) -> Result<Wish, C::Error> {
+) -> Result<WantedVersions, C::Error> {
     let Subject { policy, stored, .. } = subject;
-    match intent.aim(policy.upgrade_from().parse().ok(), Millis(policy.upgrade_min_age_ms()), changes_settings) {
-        Aim::Newest => Ok(Wish::Newest),
-        Aim::Kept => Ok(Wish::Kept),
-        Aim::ProvenIn(group, min_age) => {
+    match intent.origin(policy.upgrade_from().parse().ok(), Millis(policy.upgrade_min_age_ms()), changes_settings) {
+        VersionOrigin::Newest => Ok(WantedVersions::Newest),
+        VersionOrigin::Kept => Ok(WantedVersions::Kept),
+        VersionOrigin::ProvenIn(group, min_age) => {
             let waiver = intent.waives_age_after.map(|patience| (present, patience));
             match proven_in(&group, (min_age, waiver), package, manager, cluster).await? {
                 Err(refusal) if intent.from.is_none() => Err(Refusal::NothingToTake(refusal.to_string()).into()),
-                proven => Ok(Wish::Proven(Box::new(proven?))),
+                proven => Ok(WantedVersions::Proven(Box::new(proven?))),
             }
         }
-        Aim::Named(version) => {
+        VersionOrigin::Named(version) => {
             let without_epoch = version.rsplit(':').next().unwrap_or(&version);
             let release = stored.idents().rfind(|release| is_named(release.version(), without_epoch));
-            let Some(release) = release else { return Ok(Wish::Named { version, earlier: None }) };
+            let Some(release) = release else { return Ok(WantedVersions::Named { version, earlier: None }) };
             let earlier = stored.pack_release(release, cluster).await?.map(|found| found.recipe.settings.pins(package));
-            Ok(Wish::Named { version, earlier: earlier.filter(|pins| !pins.own.version.is_empty()) })
+            Ok(WantedVersions::Named { version, earlier: earlier.filter(|pins| !pins.own.version.is_empty()) })
         }
     }
 }
@@ -89,14 +89,14 @@ fn source_of(Subject { name, group, stored, .. }: &Subject, now_ms: u64) -> Sour
 
 /// The other group's versions that are settings, such as that of PostgreSQL beside Patroni, where they are higher.
 pub(super) async fn version_settings<C: Cluster>(
-    wish: &Wish,
+    wanted_versions: &WantedVersions,
     own: &Recipe,
     manager: Manager,
     cluster: &C,
 ) -> Result<Values, C::Error> {
     let mut keys: Vec<_> = own.pack().adoption_rules().pins.into_iter().map(|rule| rule.version_setting).collect();
     keys.retain(|key| key != VERSION && !own.settings.get(key).is_empty());
-    let (Wish::Proven(proven), false) = (wish, keys.is_empty()) else { return Ok(Values::new()) };
+    let (WantedVersions::Proven(proven), false) = (wanted_versions, keys.is_empty()) else { return Ok(Values::new()) };
     let theirs = cluster.release(&proven.release).await??.recipe.settings;
     let higher = keys.into_iter().filter(|key| manager.compare(theirs.get(key), own.settings.get(key)).is_gt());
     Ok(higher.map(|key| (key.clone(), theirs.get(&key).to_owned())).collect())
