@@ -92,16 +92,17 @@ own_default() {
 }
 
 suspects() {
-    rollcall quarantine list -o json | jq -r '[.suspects[].versions[].name] | sort | join(" ")'
+    rollcall quarantine list -o json | jq -r '.suspects[].versions[] | "\(.name)=\(.version)"' | sort
 }
 
 expect_nothing_of_ours() {
     expect "" in_guest 'find /boot /etc/apt /etc/kernel /etc/systemd/system -name "*rollcall-[kpt]*" -o -name zzz-rollcall -o -name custom.cfg'
 }
 
-# falls_back DEFECT FAILURE [EVENTS]: a new build of the next release comes with another update.
+# falls_back DEFECT FAILURE [EVENTS]: a new build of the next release comes with another update. Earlier builds stay suspect.
 falls_back() {
-    local old new build on_second
+    local old new build on_second earlier
+    mapfile -t earlier < <(suspects)
     old=$(running_kernel) new=$(next_release)
     on_second=$(installed_version m3 $KERNEL)
     ship_kernel "$new" "$1"
@@ -109,7 +110,7 @@ falls_back() {
     package tool "$build" && ship && index_packages
     night incomplete
     expect "drain,${3:+$3,}start on $old,undrain" events
-    expect "linux-image-$new $KERNEL" suspects
+    expect "$(printf '%s\n' "${earlier[@]}" "linux-image-$new=$build" "$KERNEL=$build" | sort)" suspects
     expect "$build" in_guest "dpkg-query -Wf '\${Version}' tool"
     if [[ $PATCHED = *m3* ]]; then
         expect_package m3 tool "$build"
@@ -199,6 +200,7 @@ cut_power_at() {
 power_cut_at_each_stage_leaves_a_machine_that_boots() {
     local old new stage
     old=$(running_kernel) new=$(next_release)
+    set_schedule --nodes m2
     in_guest "touch /hold-installed /hold-armed /hold-$new; sync"
     ship_kernel "$new"
     rollcall schedule start nightly >/dev/null
@@ -304,26 +306,33 @@ run_kernel_cases() {
     done
 }
 
-# with_bad_kernels RELEASE…: three releases, the oldest first. m1 is the peer.
-with_bad_kernels() {
-    RELEASES=("$@") FIRMWARE=bios ROOT_FS=ext4 PATCHED=m2,m3
+# with_bios "CASE…" RELEASE…: the oldest release comes first. m1 is the peer.
+with_bios() {
+    RELEASES=("${@:2}") FIRMWARE=bios ROOT_FS=ext4 PATCHED=${PATCHED:-m2,m3}
     prepare_site m1
     start_guest
-    run_kernel_cases kernel_that_panics_falls_back pinned_machine_gets_other_updates_and_reboots_into_its_old_kernel \
-        kernel_without_its_root_driver_falls_back kernel_without_a_network_falls_back \
-        emergency_mode_falls_back_after_the_check_of_a_disk kernel_without_the_service_falls_back \
-        grub_reboot_goes_before_the_pin_once failed_kernel_is_missing_across_boots_and_becomes_overdue next_kernel_is_kept
+    run_kernel_cases $1
 }
 
-# with_power_cuts_and_people RELEASE…: five releases, the oldest first. m1 is the peer.
-with_power_cuts_and_people() {
-    RELEASES=("$@") FIRMWARE=bios ROOT_FS=ext4 PATCHED=m2
-    prepare_site m1
-    start_guest
-    run_kernel_cases power_cut_at_each_stage_leaves_a_machine_that_boots plan_and_survey_name_what_prevents_a_fallback \
-        old_kernel_pauses_the_patch_without_a_second_reboot kernel_without_the_agent_falls_back \
-        pin_outlasts_rollcall_and_a_reinstallation_of_the_failed_kernel own_default_goes_before_the_pin \
-        newer_kernel_by_plain_apt_ends_the_pin
+# It needs four releases.
+with_bad_kernels() {
+    with_bios "kernel_that_panics_falls_back kernel_without_a_network_falls_back kernel_without_its_root_driver_falls_back
+        next_kernel_is_kept power_cut_at_each_stage_leaves_a_machine_that_boots" "$@"
+}
+
+# It needs two.
+with_pinned_machine() {
+    with_bios "emergency_mode_falls_back_after_the_check_of_a_disk pinned_machine_gets_other_updates_and_reboots_into_its_old_kernel
+        kernel_without_the_service_falls_back grub_reboot_goes_before_the_pin_once
+        failed_kernel_is_missing_across_boots_and_becomes_overdue" "$@"
+}
+
+# It needs four.
+with_a_persons_changes() {
+    PATCHED=m2
+    with_bios "plan_and_survey_name_what_prevents_a_fallback old_kernel_pauses_the_patch_without_a_second_reboot
+        kernel_without_the_agent_falls_back pin_outlasts_rollcall_and_a_reinstallation_of_the_failed_kernel
+        own_default_goes_before_the_pin newer_kernel_by_plain_apt_ends_the_pin" "$@"
 }
 
 # with_secure_boot OLD NEW: the guest is the only peer. GRUB can't write to btrfs, so it needs the EFI partition.

@@ -30,17 +30,26 @@ fn run_guest(suite: Suite, releases: &[String], boot_packages: &[&str], function
     SystemdMachines::offering(suite, &packages).run(&format!(". kernels.sh; {function} {}", releases.join(" ")));
 }
 
-#[test]
-#[ignore = "needs QEMU, which only --slow and --full install"]
-fn bad_kernels_fall_back_and_the_next_one_is_kept_with_bios() {
-    run_guest(Suite::Debian12, &newest_kernels("bookworm", "6.1.0-", 3), &["grub-pc-bin"], "with_bad_kernels");
+fn run_with_bios(release_count: usize, function: &str) {
+    run_guest(Suite::Debian12, &newest_kernels("bookworm", "6.1.0-", release_count), &["grub-pc-bin"], function);
 }
 
 #[test]
 #[ignore = "needs QEMU, which only --slow and --full install"]
-fn machine_boots_after_power_cuts_and_a_persons_changes() {
-    let releases = newest_kernels("bookworm", "6.1.0-", 5);
-    run_guest(Suite::Debian12, &releases, &["grub-pc-bin"], "with_power_cuts_and_people");
+fn bad_kernels_fall_back_and_a_good_one_outlasts_power_cuts_with_bios() {
+    run_with_bios(4, "with_bad_kernels");
+}
+
+#[test]
+#[ignore = "needs QEMU, which only --slow and --full install"]
+fn pinned_machine_gets_updates_and_misses_its_kernel() {
+    run_with_bios(2, "with_pinned_machine");
+}
+
+#[test]
+#[ignore = "needs QEMU, which only --slow and --full install"]
+fn machine_boots_after_a_persons_changes() {
+    run_with_bios(4, "with_a_persons_changes");
 }
 
 #[test]
