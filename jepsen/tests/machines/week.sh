@@ -104,6 +104,48 @@ expect_new_boots() {
 
 # docs/guides/staging.md
 
+# A night is complete only if the machines have a source of security updates.
+prepare_staging() {
+    set_policy web.staging 'min_healthy_time = "1s"'
+    set_policy web.default 'min_healthy_time = "1s"'
+    mkdir "$SITE/apt/test-security"
+    sed -n '/^Package: base-files$/,/^$/p' "$SITE/apt/Packages" >"$SITE/apt/test-security/Packages"
+    on_each "$WEB" sh -c 'echo "deb [trusted=yes] file:/srv/apt test-security/" >>/etc/apt/sources.list'
+}
+
+# run_night_of SCHEDULE: the calendar may have started an occurrence already.
+run_night_of() {
+    local EVENTUALLY_SECONDS=600 name=$1
+    eventually rollcall schedule start "$name"
+    eventually eval 'sleep 1; rollcall schedule list $name -o json | jq -e ".items[0].occurrences[0].status != \"running\""'
+    expect "*$name * complete *" rollcall schedule list || { rollcall schedule list "$name"; return 1; }
+}
+
+# Only staging gets the new versions, and it reboots.
+run_first_night_of_staging() {
+    local before
+    before=$(on m5 dpkg-query -W nginx libssl3t64)
+    publish_next libssl3t64
+    publish_next nginx nginx-common
+    note_boots
+    run_night_of staging
+    has_rebooted m4 "$(<"$SITE/m4.boot")"
+    run_night_of prod
+    expect "$before" on m5 dpkg-query -W nginx libssl3t64
+}
+
+# The test can't wait for 20 hours. It removes the schedules, because the page goes on without them.
+expect_production_to_follow() {
+    publish_next libssl3t64
+    publish_next nginx nginx-common
+    rollcall schedule set prod --start 03:00 --length 3h --follow staging --min-age 1s --yes
+    run_night_of prod
+    expect_versions_of_staging nginx
+    expect_versions_of_staging libssl3t64
+    rollcall schedule remove prod
+    rollcall schedule remove staging
+}
+
 # expect_too_early PACKAGE ARGUMENT…: the command demands a day's age, and production keeps its version of the package.
 expect_too_early() {
     local before
