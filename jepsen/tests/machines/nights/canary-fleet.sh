@@ -46,7 +46,7 @@ replace() {
 # Any change of the state makes the leader read its clock. A new session would disturb the machine's night.
 wake_leader() {
     sleep 1
-    rollcall invite node --ttl 1h >/dev/null
+    rollcall invite node --ttl 1h &>/dev/null
 }
 
 # adopt_daemon GROUP "MACHINE…"

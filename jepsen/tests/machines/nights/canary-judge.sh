@@ -67,6 +67,7 @@ production_waits_because() {
     for machine in $MACHINES; do installs $machine; done
     result_is incomplete
     result_says "canary is not well: $1"
+    judge expect '*because canary is not well*' result .summary
 }
 
 # result FILTER: of production's last night.

@@ -15,7 +15,7 @@ EPISODES="good_updates_arrive_a_night_later bad_worker_stays_in_staging bad_libr
 
 # run_canary_nights [EPISODE…]
 run_canary_nights() {
-    local night=0 episode
+    local night=0 episode machine
     start_canary_fleet >/dev/null
     set_schedules 2>&1 | tee "$SITE/effects"
     judge expect "*it leaves $CANARY to canary*cache.default has members in canary too*untried*" cat "$SITE/effects"
@@ -262,7 +262,7 @@ dropped_version_waits_for_its_successor() {
     rollcall node hold $CANARY --reason test
     pass_night skip_half_of_the_window
     canary_installs
-    for machine in $PRODUCTION; do installs $machine; done
+    production_installs
     result_says 'the sources no longer have the versions that canary runs'
     rollcall node release $CANARY
 
