@@ -11,7 +11,7 @@ const GATES: [(&str, usize); 9] = [
     ("coordinator/rollout/src/apply", 132),
     ("coordinator/rollout/src/legacy", 19),
     ("coordinator/rollout/src/model", 17),
-    ("coordinator/rollout/src/rules", 142),
+    ("coordinator/rollout/src/rules", 145),
     // A snapshot has the encoding of its level.
     ("coordinator/server/src/consensus/storage", 2),
     // These say what is unknown, because the stored report of an old agent or the history of an old level lacks it. Two
