@@ -100,6 +100,12 @@ impl Changelog {
         self.mentions.first().map(|mention| mention.line.as_str())
     }
 
+    /// Ubuntu links a package's changelog to that of another, which may have been updated alone.
+    pub fn without_entries_after(self, version: &str) -> Self {
+        let is_ahead = self.versions.first().is_some_and(|top| source_version(top) != source_version(version));
+        self.as_of(version).filter(|_| is_ahead).unwrap_or(self)
+    }
+
     /// The changelog of an earlier version, if this one has its entry.
     pub fn as_of(&self, version: &str) -> Option<Self> {
         let place = self.versions.iter().position(|known| source_version(known) == source_version(version))?;

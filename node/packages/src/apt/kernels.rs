@@ -13,7 +13,7 @@ use crate::tool::{read, tool};
 const KERNELS_THAT_APT_KEEPS: usize = 2;
 
 /// The release of the kernel in a package such as `linux-image-6.1.0-28-amd64`.
-pub(super) fn kernel_in(name: &str) -> Option<&str> {
+pub(crate) fn kernel_in(name: &str) -> Option<&str> {
     let release = name.strip_prefix("linux-image-")?.trim_start_matches("unsigned-").trim_end_matches("-unsigned");
     let is_image = release.starts_with(|first: char| first.is_ascii_digit()) && !release.contains("-dbg");
     is_image.then_some(release)

@@ -7,7 +7,7 @@ mod contents;
 mod copies;
 mod dead_sources;
 mod installation;
-mod kernels;
+pub(crate) mod kernels;
 mod lists;
 mod lock;
 mod marks;

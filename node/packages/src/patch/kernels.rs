@@ -121,6 +121,11 @@ impl Kernels {
         self.is_container || !self.images.contains_key(&self.running)
     }
 
+    /// Whether any initramfs is younger than the boot.
+    pub fn has_new_initrd(&self) -> bool {
+        self.images.values().any(|image| image.has_new_initrd)
+    }
+
     pub fn releases(&self) -> impl Iterator<Item = &String> {
         self.images.keys()
     }

@@ -116,7 +116,7 @@ pub enum Omission {
     ChangedSince(String),
     /// A rollback finds it in its earlier version.
     AlreadyBack,
-    /// A rollback has no copy of its earlier version, or of another package from the same source, and no source offers it.
+    /// A rollback has no copy of its earlier version, or of another package from the same source package, and no source offers it.
     NoCopy,
     /// A schedule does not take it back, because its earlier version is of another series.
     OtherSeries,

@@ -11,7 +11,7 @@ use super::outcome::{RebootCause, Urgency};
 use super::owed::Owed;
 use super::restarts::{CANCELLED_REBOOT_FILE, Needs, reboot_cause};
 use super::scan_basis::ScanBasis;
-use super::unused_versions::{OldCode, UnusedVersions, packages_of_units, replaced_program_of};
+use super::unused_versions::{OldCode, UnusedVersions, packages_owing_restarts, replaced_program_of};
 use super::updater_block::UpdaterBlock;
 use super::updaters::{self, Updater};
 use super::wish::RestartRules;
@@ -139,8 +139,9 @@ pub fn pending(folders: &Folders, spared: &[String]) -> Result<Pending> {
     }
     let rules = RestartRules { no_restart: spared.to_vec(), ..RestartRules::default() };
     let needs = Needs::find(Owed::load(&folders.records)?, None, &stale.by_unit, &[], &rules)?;
-    let is_running = |unit: &&String| needs.units.get(unit, "SubState") == "running";
-    old_code.programs.extend(packages_of_units(manager.as_ref(), needs.owed.units.keys().filter(is_running))?);
+    old_code
+        .programs
+        .extend(packages_owing_restarts(manager.as_ref(), &needs)?.into_iter().map(|(package, _)| package));
     let process_of = |unit: &String| {
         let main = needs.units.get(unit, "MainPID").parse().ok().filter(|pid| *pid != 0);
         stale.by_unit.get(unit).and_then(|pids| pids.iter().min().copied()).or(main)

@@ -52,7 +52,9 @@ impl Transactions {
         }
         let dead_sources = if wish.keeps_lists { None } else { Some(self.refresh_for(wish)?) };
         let mut patch = retry_while_busy(PLAN_PATIENCE, || self.make_patch(wish, dead_sources.as_deref()))?;
-        note_obstacles(&self.folders, &patch.left_out);
+        if wish.packages.is_empty() {
+            note_obstacles(&self.folders, &patch.left_out);
+        }
         // Only a person reads a plan before its download.
         if wish.occasion.rollout.is_empty() && !wish.skips_dead_sources {
             patch.warnings.extend(self.foresee_missing_copies(&patch.plan.changes).unwrap_or_default());

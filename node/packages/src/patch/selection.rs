@@ -6,6 +6,7 @@ use rollcall_ident::StableSort as _;
 
 use super::outcome::{LeftOut, Omission, Urgency};
 use super::wish::PatchWish;
+use crate::apt::kernels::kernel_in;
 use crate::error::{Error, Result};
 use crate::manager::Installed;
 use crate::patterns::{PackagePatterns, Patterns};
@@ -73,9 +74,16 @@ impl Selector<'_> {
         Ok(Selection { left_out, changes: search.changes, ..Selection::default() })
     }
 
-    /// Any other package moves only as a dependency.
+    /// Any other package moves only as a dependency. With apt, a kernel's fix is a new package, which a package of another
+    /// source package brings, such as `linux-image-amd64`.
     fn is_asked_for(&self, name: &str) -> bool {
-        self.wish.packages.is_empty() || self.named.matches(name, self.installed.source_of(name))
+        let is_named = |name: &str| self.named.matches(name, self.installed.source_of(name));
+        let is_image = |name: &str| name.starts_with("linux-image-");
+        let names_kernel = || {
+            let mut kernels = self.installed.0.keys().filter(|other| kernel_in(other).is_some());
+            self.named.matches("linux", "linux") || kernels.any(|kernel| is_named(kernel))
+        };
+        self.wish.packages.is_empty() || is_named(name) || (is_image(name) && names_kernel())
     }
 
     fn source_of(&self, pin: &Pin) -> Option<&String> {
@@ -359,7 +367,12 @@ impl Selector<'_> {
     fn newest_omitted<'v>(&self, name: &str, versions: &'v [Newer]) -> Option<(&'v Newer, Omission)> {
         let with = |standing: Standing| versions.iter().find(|newer| newer.standing == standing);
         let listed = versions.iter().find(|newer| Some(&newer.version) == self.listed_version(name));
-        let newer = listed.or(with(Standing::Offered)).or(with(Standing::Phased)).or(with(Standing::Held))?;
+        let Some(newer) = listed.or(with(Standing::Offered)).or(with(Standing::Phased)).or(with(Standing::Held)) else {
+            // Whoever names a package must hear of a fix that a low priority keeps back.
+            let fix =
+                versions.iter().find(|newer| newer.urgency == Urgency::Security && !self.wish.packages.is_empty());
+            return fix.map(|fix| (fix, Omission::Held));
+        };
         // The solver may have taken a lower version as a dependency.
         let lower = || Omission::Blocked("another package needs a lower version".to_owned());
         Some((newer, self.choose(name, versions).err().unwrap_or_else(lower)))

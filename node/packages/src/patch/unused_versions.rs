@@ -6,6 +6,7 @@ use std::fs;
 use serde::{Deserialize, Serialize};
 
 use super::kernels::Kernels;
+use super::restarts::Needs;
 use crate::error::Result;
 use crate::manager::{Installed, Manager};
 use crate::patterns::Patterns;
@@ -31,15 +32,19 @@ pub(super) struct OldCode {
     pub programs: BTreeSet<String>,
 }
 
-/// A script or a Java service maps no file of its package, so only the restart that it is owed shows the old code.
-pub(super) fn packages_of_units<'a>(
-    manager: &dyn Manager,
-    units: impl Iterator<Item = &'a String>,
-) -> Result<Vec<String>> {
-    let units = Vec::from_iter(units.cloned());
+/// Each running unit that is owed a restart, after the package that ships it. A script or a Java service maps no file of its
+/// package, so only this shows its old code.
+pub(super) fn packages_owing_restarts(manager: &dyn Manager, needs: &Needs) -> Result<Vec<(String, String)>> {
+    let running = needs.owed.units.keys().filter(|unit| needs.units.get(unit, "SubState") == "running");
+    let units = Vec::from_iter(running.cloned());
     let shown = if units.is_empty() { Vec::new() } else { systemd::show("FragmentPath", &units)? };
-    let files = shown.iter().filter_map(|unit| unit.get("FragmentPath")).filter(|file| !file.is_empty());
-    files.filter_map(|file| manager.owner_of(file).transpose()).collect()
+    let mut found = Vec::new();
+    for (unit, properties) in units.into_iter().zip(shown) {
+        if let Some(file) = properties.get("FragmentPath").filter(|file| !file.is_empty()) {
+            found.extend(manager.owner_of(file)?.map(|package| (package, unit)));
+        }
+    }
+    Ok(found)
 }
 
 /// The path of the process's program, if that file was replaced.

@@ -1,6 +1,6 @@
 //! `rollcall patch`: installs the pending updates of whole machines.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use rollcall_ident::{CveId, Feature, Millis, RolloutId, escape_controls};
 use rollcall_planning::patch::sets_to_wire;
@@ -11,7 +11,7 @@ use rollcall_upgrades::Refusal;
 use super::{MachineArgs, RuleArgs, Task, job_timeout_arg};
 use crate::commands::updates::parse_package;
 use crate::display::output::{Page, wrap};
-use crate::display::table::patch::{plan_blocks, withheld_lines};
+use crate::display::table::patch::{plan_blocks, unfixed_lines, withheld_lines};
 use crate::display::table::task::{approval_line, machine_lines, pace_text, skipped_lines};
 use crate::display::view::{MachinePlanView, PatchPlanView};
 use crate::flows::guided::{Roll, say};
@@ -110,18 +110,9 @@ pub async fn run(mut args: PatchArgs, app: &App) -> Outcome {
 
 /// Whoever names a package wants its fix, so an update that stays pending is a failure.
 fn note_unfixed(task: &Task, exit: Exit, app: &App) -> Exit {
-    let mut unfixed: BTreeMap<Option<&str>, BTreeSet<&str>> = BTreeMap::new();
-    let left_out = plans_of(task).flat_map(|(_, plan)| &plan.left_out);
-    for package in left_out.filter(|package| !matches!(package.reason.as_str(), "excluded" | "not_security")) {
-        let group = package.detail.as_deref().filter(|_| package.reason == "adopted");
-        unfixed.entry(group).or_default().insert(&package.name);
-    }
-    for (group, names) in &unfixed {
-        let names = crate::display::table::some_names(app.output.page(), &Vec::from_iter(names.iter().copied()));
-        let next = group.map_or("the plan says why".to_owned(), |group| format!("run `rollcall upgrade {group}`"));
-        app.output.note(&escape_controls(&format!("not updated: {names}; {next}")));
-    }
-    if unfixed.is_empty() || exit != Exit::Done { exit } else { Exit::ProblemFound }
+    let lines = unfixed_lines(app.output.page(), plans_of(task));
+    lines.iter().for_each(|line| app.output.note(line));
+    if lines.is_empty() || exit != Exit::Done { exit } else { Exit::ProblemFound }
 }
 
 fn warn_of_unclassified(task: &Task, app: &App) {

@@ -1,5 +1,7 @@
 //! The plans of a patch, and the updates that wait for one.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use jiff::Timestamp;
 use rollcall_ident::{StableSort as _, escape_controls};
 use rollcall_page::{Doubt, classes_in_words};
@@ -172,6 +174,26 @@ pub fn plan_text(page: &Page, plan: &PatchPlanView) -> String {
 pub fn withheld_lines<'a>(page: &Page, plans: impl Iterator<Item = (&'a str, &'a PatchPlanView)>) -> Vec<String> {
     let sentences = plans.flat_map(|(node, plan)| plan.put_off.iter().map(move |sentence| (node, sentence.clone())));
     super::task::machine_lines(page, sentences)
+}
+
+/// What the plans for named packages leave out, or can't know.
+pub fn unfixed_lines<'a>(page: &Page, plans: impl Iterator<Item = (&'a str, &'a PatchPlanView)>) -> Vec<String> {
+    let mut unfixed: BTreeMap<Option<&str>, BTreeSet<&str>> = BTreeMap::new();
+    let mut unknown = Vec::new();
+    for (node, plan) in plans {
+        for package in plan.left_out.iter().filter(|it| !matches!(it.reason.as_str(), "excluded" | "not_security")) {
+            let group = package.detail.as_deref().filter(|_| package.reason == "adopted");
+            unfixed.entry(group).or_default().insert(&package.name);
+        }
+        unknown.extend((!plan.dead_sources.is_empty()).then_some(node));
+    }
+    let left_out = unfixed.into_iter().map(|(group, names)| {
+        let next = group.map_or("the plan says why".to_owned(), |group| format!("run `rollcall upgrade {group}`"));
+        format!("not updated: {}; {next}", super::some_names(page, &Vec::from_iter(names)))
+    });
+    let unread = (!unknown.is_empty())
+        .then(|| format!("the fix may be in a source that can't be read on {}", super::some_names(page, &unknown)));
+    left_out.chain(unread).map(|line| escape_controls(&line).to_string()).collect()
 }
 
 /// `12 updates (3 security, 2 unclassified)`

@@ -3,7 +3,7 @@
 use rollcall_ident::StableSort as _;
 
 use crate::display::output::Page;
-use crate::display::table::patch::withheld_lines;
+use crate::display::table::patch::{unfixed_lines, withheld_lines};
 use crate::display::table::some_of;
 use crate::display::table::task::task_summary;
 use crate::display::view::{RolloutView, StepView, is_missed};
@@ -45,7 +45,11 @@ pub fn outcome_of_success(rollout: &RolloutView, page: &Page) -> Outcome {
     if missed.is_empty() {
         let plans =
             rollout.steps.iter().filter_map(|it| Some((it.node_name.as_str(), it.machine.as_ref()?.plan.as_ref()?)));
-        let lines = withheld_lines(page, plans).join("\n  ");
+        let mut lines = withheld_lines(page, plans.clone());
+        if rollout.task.as_ref().and_then(|task| task.patch.as_ref()).is_some_and(|patch| !patch.packages.is_empty()) {
+            lines.extend(unfixed_lines(page, plans));
+        }
+        let lines = lines.join("\n  ");
         let failure = Failure::Failed(format!("{} has not done all that is due\n  {lines}", rollout.rollout_id));
         return if lines.is_empty() { Ok(Exit::Done) } else { Err(failure) };
     }

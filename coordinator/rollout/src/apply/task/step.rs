@@ -171,7 +171,8 @@ impl Transition<'_> {
             step.enter(phase, now);
             step.hook_says.clear();
         });
-        if phase == Phase::Succeeded && task.kind == JobKind::Patch && task.target.rollback().is_none() {
+        let takes_all_updates = task.target.rollback().is_none() && !task.target.names_packages();
+        if phase == Phase::Succeeded && task.kind == JobKind::Patch && takes_all_updates {
             self.note_patched(id, node);
         }
         // These two have events of their own.

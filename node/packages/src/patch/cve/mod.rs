@@ -12,7 +12,11 @@ use rollcall_ident::{CveId, StableSort as _};
 use self::verdict::{Build, Offer, RunningKernel, judge};
 pub use self::verdict::{CveAnswer, Finding, Verdict};
 use super::kernels::Kernels;
+use super::owed::Owed;
 use super::pending::{UpdateStatus, old_code, replaced_packages, versions_to_name};
+use super::restarts::Needs;
+use super::unused_versions::packages_owing_restarts;
+use super::wish::RestartRules;
 use crate::changelog::{Advisory, Changelog};
 use crate::error::{Error, Result};
 use crate::manager::{Installed, Manager, detect};
@@ -59,7 +63,11 @@ pub fn look_up_cve(folders: &Folders, id: &str) -> Result<CveAnswer> {
         add_advisory(advisory, &mut builds);
     }
     // ORDER: last, so that no changelog is newer than this.
-    let orphans = add_old_code(manager, &installed, &mut builds)?;
+    let orphans = add_old_code(manager, folders, &installed, &mut builds)?;
+    // The initramfs loads the microcode, and Debian asks for no reboot.
+    for build in builds.iter_mut().filter(|build| build.source.ends_with("-microcode")) {
+        build.awaits_reboot |= kernels.has_new_initrd();
+    }
     if manager.installed()? != installed {
         return Err(Error::Failed("its packages are changing; ask again".to_owned()));
     }
@@ -80,7 +88,8 @@ fn builds_of(manager: &dyn Manager, installed: &Installed, kernels: &Kernels, id
         build.version.clone_from(&package.version);
         build.packages.push(name.clone());
         build.is_unfinished |= !package.is_complete;
-        let changelogs = build.changelog.take().into_iter().chain(changelogs.remove(name));
+        let own = changelogs.remove(name).map(|changelog| changelog.without_entries_after(&package.version));
+        let changelogs = build.changelog.take().into_iter().chain(own);
         build.changelog = changelogs.max_by_key(Changelog::mention_count);
         // Ubuntu's changelog is in the package with the modules.
         let in_name =
@@ -204,11 +213,25 @@ fn add_advisory(Advisory { package, version, is_installed }: Advisory, builds: &
 }
 
 /// Notes who runs replaced files of each build. Returns those files that no package has any more.
-fn add_old_code(manager: &dyn Manager, installed: &Installed, builds: &mut [Build]) -> Result<Vec<String>> {
+fn add_old_code(
+    manager: &dyn Manager,
+    folders: &Folders,
+    installed: &Installed,
+    builds: &mut [Build],
+) -> Result<Vec<String>> {
     let processes = Processes::scan()?;
     let replaced = processes.replaced_files(Some(manager))?;
+    let mut stale = processes.users_among(&replaced);
+    let needs = Needs::find(Owed::load(&folders.records)?, None, &stale.by_unit, &[], &RestartRules::default())?;
+    if stale.has_init() {
+        stale.by_unit.insert("init.scope".to_owned(), vec![1]);
+    }
+    let mut old_code = old_code(manager, &stale, &replaced)?;
+    for (package, unit) in packages_owing_restarts(manager, &needs)? {
+        old_code.units.entry(package).or_default().insert(unit);
+    }
     let mut orphans = Vec::new();
-    for update in replaced_packages(installed, &old_code(manager, &processes.users_among(&replaced), &replaced)?) {
+    for update in replaced_packages(installed, &old_code) {
         match (builds.iter_mut().find(|build| build.packages.contains(&update.name)), update.status) {
             (Some(build), UpdateStatus::OldRunning(units)) => build.stale_units.extend(units),
             _ => orphans.push(update.name),

@@ -98,6 +98,7 @@ type IsLower<'a> = &'a dyn Fn(&str, &str) -> bool;
 /// `orphans` are the replaced files that still run, and that no package has any more.
 pub(super) fn judge(builds: &[Build], kernel: &RunningKernel, orphans: &[String], is_lower: IsLower<'_>) -> CveAnswer {
     let mut findings: Vec<Finding> = builds.iter().filter_map(|build| judge_build(build, builds)).collect();
+    findings.extend(builds.iter().filter_map(|build| judge_silent_build(build, builds, is_lower)));
     findings.extend(judge_kernel(builds, kernel, is_lower));
     if findings.iter().any(|finding| finding.verdict == Verdict::Fixed) {
         findings.extend(orphans.iter().map(|file| {
@@ -156,10 +157,32 @@ fn judge_build(build: &Build, all: &[Build]) -> Option<Finding> {
     units.extend((build.awaits_reboot && !build.is_of_kernel).then(|| REBOOT.to_owned()));
     if build.is_unfinished {
         Some(Finding { offered: build.version.clone(), ..build.finding(Verdict::Lacking, line) })
+    } else if withdraws_fix(line) {
+        Some(build.finding(Verdict::Unknown, &format!("the changelog takes the fix back: {line}")))
     } else if !units.is_empty() {
         Some(Finding { units, ..build.finding(Verdict::OldRunning, line) })
     } else {
         unread.or_else(|| (!build.is_of_kernel).then(|| build.finding(Verdict::Fixed, line)))
+    }
+}
+
+/// Ubuntu says so after a regression. Other lines with these words are fixes.
+fn withdraws_fix(line: &str) -> bool {
+    [".patch: removed", ".patch: disabled", ".patch: reverted"].iter().any(|words| line.to_lowercase().contains(words))
+}
+
+/// A build that does not name the id, although a newer one of its source package does.
+fn judge_silent_build(build: &Build, all: &[Build], is_lower: IsLower<'_>) -> Option<Finding> {
+    build.changelog.as_ref().filter(|changelog| changelog.mention_count() == 0 && !build.is_of_kernel)?;
+    let (newer, line) = all.iter().filter(|other| other.source == build.source).find_map(|other| {
+        Some((other, other.changelog.as_ref()?.newest_mention().filter(|_| is_lower(&build.version, &other.version))?))
+    })?;
+    match build.offers.iter().find(|offer| !is_lower(&offer.version, &newer.version)) {
+        _ if judge_build(build, all).is_some_and(|finding| finding.verdict == Verdict::Lacking) => None,
+        Some(offer) => Some(Finding { offered: offer.version.clone(), ..build.finding(Verdict::Lacking, line) }),
+        None => Some(
+            build.finding(Verdict::Unknown, &format!("only version {} of {} names it", newer.version, newer.source)),
+        ),
     }
 }
 

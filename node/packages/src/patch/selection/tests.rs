@@ -105,6 +105,27 @@ fn patterns_take_the_packages_of_a_source_and_what_they_need() {
     assert_eq!(names(&only("[rv]*", PatchWish { adopted, ..PatchWish::default() })), "vim (redis adopted by cache)");
 }
 
+#[test]
+fn pattern_of_a_kernel_takes_the_package_that_brings_the_next_one() {
+    let mut machine = Machine::with_updates("linux-image-amd64 linux-image-6.1.0-9-amd64 linux-libc-dev vim");
+    machine.updates.remove("linux-image-6.1.0-9-amd64");
+    machine.installed.0.get_mut("linux-image-amd64").unwrap().source = "linux-signed-amd64".to_owned();
+    let takes_next_kernel = |pattern: &str| {
+        let wish = PatchWish { packages: vec![pattern.to_owned()], ..PatchWish::default() };
+        machine.select(&wish).unwrap().changes.iter().any(|change| change.name == "linux-image-amd64")
+    };
+    assert_eq!(["linux", "linux-image-6.1.0-9-amd64", "linux-libc-dev"].map(takes_next_kernel), [true, true, false]);
+}
+
+#[test]
+fn pattern_names_a_fix_that_a_priority_keeps_back() {
+    let mut machine = Machine::with_updates("ssl");
+    let fix = Newer { version: "2".to_owned(), urgency: Urgency::Security, standing: Standing::Optional };
+    machine.updates.insert("ssl".to_owned(), vec![fix]);
+    let wish = PatchWish { packages: vec!["ssl".to_owned()], ..PatchWish::default() };
+    assert_eq!(machine.describe(&wish), ["", "ssl=2: held"]);
+}
+
 fn exactly(list: &str) -> PatchWish {
     let pins = list.split(' ').map(|pin| pin.split_once('=').unwrap()).map(|(name, version)| Pin::new(name, version));
     PatchWish { versions: Some(pins.collect()), ..PatchWish::default() }

@@ -119,3 +119,19 @@ fn new_kernel_is_compared_with_the_installed_ones() {
     assert_eq!(verdict(&[kernel("1"), kernel("2! 1"), meta()]), Verdict::OldRunning);
     assert_eq!(verdict_with(&booted("2"), &[kernel("1"), kernel("2! 1"), meta()]), Verdict::Fixed);
 }
+
+#[test]
+fn older_build_of_a_fixed_source_package_is_not_fixed() {
+    let linked = || Build { changelog: Some(changelog("2! 1").without_entries_after("1")), ..build("ssl", "1") };
+    assert_eq!(verdict(&[build("ssl", "2! 1"), linked()]), Verdict::Unknown);
+    let offers = vec![Offer { changelog: Ok(Changelog::default()), ..offer("2") }];
+    assert_eq!(verdict(&[build("ssl", "2! 1"), Build { offers, ..linked() }]), Verdict::Lacking);
+    assert_eq!(verdict(&[build("ssl", "2! 1"), build("curl", "1")]), Verdict::Fixed);
+}
+
+#[test]
+fn fix_that_the_changelog_takes_back_is_unknown() {
+    let mut reverted = Changelog::default();
+    reverted.add("- debian/patches/CVE-2026-1234.patch: Removed.".to_owned());
+    assert_eq!(verdict(&[Build { changelog: Some(reverted), ..build("ssl", "3") }]), Verdict::Unknown);
+}
