@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016 # The machines expand the quoted text.
+# shellcheck disable=SC2016,SC2034 # The machines expand the quoted text, and `eventually` reads its limit.
 # The situations of the pages in jepsen/tests/machines/suite/week.rs, and checks of their results from outside Rollcall.
 
 # m1 has the only peer and the CLI. The web servers have an agent and nginx.
