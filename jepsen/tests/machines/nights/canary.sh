@@ -262,7 +262,10 @@ dropped_version_waits_for_its_successor() {
     rollcall node hold $CANARY --reason test
     pass_night skip_half_of_the_window
     canary_installs
-    production_installs
+    for machine in $PRODUCTION; do installs $machine; done
+    result_is complete
+    needs_person false
+    judge expect '1 concern*schedule canary: its last night has left work for you*' rollcall status
     result_says 'the sources no longer have the versions that canary runs'
     rollcall node release $CANARY
 
