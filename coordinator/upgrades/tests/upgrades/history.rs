@@ -253,10 +253,13 @@ fn schedule_does_not_try_the_groups_own_version_again_after_a_failure() {
 
 #[test]
 fn night_waives_the_age_once_staging_has_been_ahead_for_too_long() {
-    let daily =
-        history(&["staging; 1; 2; succeeded; 50", "staging; 2; 3; succeeded; 26", "staging; 3; 4; succeeded; 2"]);
+    let daily = history(&[
+        "staging; web=1; web=2; succeeded; 50",
+        "staging; web=2; web=3; succeeded; 26",
+        "staging; web=3; web=4; succeeded; 2",
+    ]);
     let at_night = |source: &Source, present: &str| {
-        let waiver = (&pins(present), Millis(48 * HOUR_MS));
+        let waiver = (&pins(&format!("web={present}")), Millis(48 * HOUR_MS));
         let proven = daily.proven_at_night(source, Millis(36 * HOUR_MS), waiver, Manager::Apt);
         proven.map(|proven| (proven.pins.own.version, proven.is_waived)).ok()
     };
