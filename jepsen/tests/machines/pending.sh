@@ -196,7 +196,7 @@ END
     touch "$SITE/shared/slow-scan"
     # The agent begins a scan, and then a new session.
     on m1 sh -c 'touch /etc/apt/apt.conf.d/90empty; systemctl restart rollcall-coordinator'
-    eventually expect "*still looks*" eval 'rollcall updates 2>&1 || true'
+    eventually expect "*still scans*" eval 'rollcall updates 2>&1 || true'
     start_night
     # `doctor` still needs the earlier scan's facts.
     eventually expect "1 *has not ended yet" pending '"\(.blocked) \(.problem)"'
