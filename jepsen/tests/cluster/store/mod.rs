@@ -49,10 +49,11 @@ fn await_copy(machine: &PeerMachine, bytes: &[u8]) {
     eventually("the peer has an intact copy", || std::fs::read(file_of(machine, bytes)).ok().filter(|it| it == bytes));
 }
 
+/// It keeps the file's size throughout. A peer that saw another size would fetch the file before anybody reads it.
 fn flip_bit(file: &std::path::Path) {
-    let mut bytes = std::fs::read(file).unwrap();
-    bytes[7] ^= 1;
-    std::fs::write(file, bytes).unwrap();
+    use std::os::unix::fs::FileExt as _;
+    let flipped = std::fs::read(file).unwrap()[7] ^ 1;
+    std::fs::File::options().write(true).open(file).unwrap().write_all_at(&[flipped], 7).unwrap();
 }
 
 fn reason<T>(result: Result<T, Status>) -> String {

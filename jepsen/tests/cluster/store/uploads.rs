@@ -42,8 +42,6 @@ async fn release_reaches_every_peer_and_keeps_its_bytes() {
     let other = v1::ReleaseOffer { any_timestamp: true, ..offer(&ident(1), b"other") };
     assert_eq!(check(follower, other).await.unwrap().free_ident, "acme/app/1/20260101000001");
 
-    // A slow peer may get the file twice, by the upload and by its own fetch. The second copy would replace a damaged one.
-    await_files(&peers, 1);
     // A flipped bit ends the download with an error, also before its offset, and the peer repairs its copy.
     for offset in [0, 2 * MIB as u64] {
         flip_bit(&file_of(follower, &bytes));
