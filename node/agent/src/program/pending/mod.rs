@@ -1,7 +1,7 @@
 //! Tells the cluster what waits for a patch on this machine.
 //!
 //! The agent scans once, and again when a package, a list or an updater's setting has changed, or a stale process has ended.
-//! A worker does the looking, so the idle agent holds only descriptors and the last result.
+//! A worker does the scanning, so the idle agent holds only descriptors and the last result.
 
 mod changes;
 mod list;
