@@ -7,6 +7,7 @@
 announce_accepted_risks
 require_programs "$cli"
 require_files config_file password_file tls_ca_file tls_cert_file tls_key_file
+service_runs || require_safe_start
 # A run's command or a package may have replaced the file since `drain`. A new password in it locks the hooks out.
 if [ -s "$data/drained-state" ]; then
     read_own_state || info=$(cat "$data/drained-state")

@@ -5,6 +5,7 @@
 . "$ROLLCALL_PKG_PATH/persistence.sh"
 . "$ROLLCALL_PKG_PATH/refusals.sh"
 . "$ROLLCALL_PKG_PATH/rivals.sh"
+. "$ROLLCALL_PKG_PATH/unsafe-start.sh"
 . "$ROLLCALL_PKG_PATH/users.sh"
 
 upgrade="rollcall upgrade ${ROLLCALL_GROUP%.default}"
@@ -56,6 +57,7 @@ check_keys() {
 # Sets $obstacle, which may be empty. Needs `read_own_state`.
 find_obstacle() {
     judge_persistence
+    record_start_safety
     check_mode
     check_next_role
     check_keys

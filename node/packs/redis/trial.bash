@@ -8,7 +8,7 @@ client_packages=$flavor-tools
 cases='upgrade rollback restart patch drain dead silent'
 config_file=/etc/$flavor/$flavor.conf
 # The last one changes the group's pack.
-traps='saves_nothing night_leaves_the_primary next_start file_replaced_by_a_command unsaved_user two_primaries slow_primary replicas_locked_out cluster_mode_appears cache'
+traps='saves_nothing crashed_primary night_leaves_the_primary next_start file_replaced_by_a_command unsaved_user two_primaries slow_primary replicas_locked_out cluster_mode_appears cache'
 [ -n "${TRIAL_SECURE:-}" ] || traps+=' busy_primary replica_connected_twice sentinel_appears'
 
 # add_lines MACHINE LINE…
@@ -102,6 +102,25 @@ saves_nothing() {
     primary config set save '3600 1'
     finish_rollout
     expect_version "$next_version"
+}
+
+# Only the replicas have the keys, and the agent runs no `drain` for a server that is down.
+crashed_primary() {
+    note_fault
+    stop_saving
+    on m1 systemctl stop "$flavor-server"
+    eventually expect 'critical: *' obstacle_of m1
+    expect_refusal cache reboot_group
+    expect_refusal cache restart_primary true
+    expect '*would empty its replicas*' cat "$SITE/explained"
+    expect inactive on m1 systemctl show --value -p ActiveState "$flavor-server"
+    client server 10.0.0.2 save
+    install -m 644 "$SITE/m2/var/lib/$flavor/dump.rdb" "$SITE/m1/var/lib/$flavor/dump.rdb"
+    on m1 systemctl start "$flavor-server"
+    eventually has_both_replicas
+    expect_no_obstacle m1
+    EVENTUALLY_SECONDS=300 eventually is_group_healthy
+    restart_primary true
 }
 
 last_night() { rollcall schedule list nightly -o json | jq -r '.items[0].occurrences[0].status'; }
