@@ -74,10 +74,22 @@ require_connection() {
         refuse no-source "it can't reach $host, so it could not replicate after a restart, and may hold the last writes"
 }
 
+# The default binlog_format replicates a session's temporary tables, and its later statements read them.
+# Replication that has failed passes, because the turn may be its repair.
+require_no_temporary_table() {
+    [ "$state" = running ] || return 0
+    sql "SHOW GLOBAL STATUS LIKE 'Slave_open_temp_tables'" || state_unknown "$reply"
+    case $reply in *_tables?[1-9]*) ;; *) return 0 ;; esac
+    message="a restart would drop a replicated temporary table, and may break the replication: let its session end, or use binlog_format = ROW"
+    # Such a table often lasts only a moment, so `preflight` waits too.
+    is_accepted temporary-table || state_unknown "$message; or set accept = \"temporary-table\""
+}
+
 require_safe_restart() {
     check_restart
     require_no_obstacle
     for_each_source require_connection
+    for_each_source require_no_temporary_table
 }
 
 # A dump marks its queries. A local program also counts between them.

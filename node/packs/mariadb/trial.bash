@@ -8,7 +8,7 @@ member_count=2
 cases='upgrade rollback restart patch drain dead silent'
 config_file=/etc/mysql/mariadb.conf.d/99-trial.cnf
 traps='replica_goes_first_and_returns repair_after_a_failed_start stopped_replica unreachable_source delayed_replica'
-traps+=' running_dump bad_options rows_in_memory read_only_at_next_start writable_at_next_start semi_synchronous_replica galera_appears'
+traps+=' running_dump temporary_table bad_options rows_in_memory read_only_at_next_start writable_at_next_start semi_synchronous_replica galera_appears'
 
 set_up() {
     local machine
@@ -81,6 +81,21 @@ running_dump() {
     touch "$SITE/shared/go"
     restart_only m1 true
     expect '*Dump completed*' cat "$SITE/shared/dumped"
+}
+
+# A session of the primary fills a temporary table, and copies it into a lasting one later.
+temporary_table() {
+    as_admin m1 'CREATE TABLE trial.copied (number INT)'
+    on m1 systemd-run --quiet --unit session --setenv HOME=/root bash -c "{
+        echo 'SET binlog_format = STATEMENT; CREATE TEMPORARY TABLE staged (number INT); INSERT INTO staged VALUES (1);'
+        until [ -e /mnt/copy ]; do sleep 0.2; done
+        echo 'INSERT INTO copied SELECT number FROM staged;'
+    } | mariadb trial"
+    eventually expect '*Slave_open_temp_tables?1' as_admin m2 "SHOW STATUS LIKE 'Slave_open_temp_tables'"
+    without_restart expect_refusal temporary-table restart_only m2 true
+    touch "$SITE/shared/copy"
+    restart_only m2 true
+    eventually expect 1 client query 10.0.0.2 'SELECT number FROM copied'
 }
 
 bad_options() {
