@@ -1,7 +1,7 @@
 # Reads keepalived's dump, and prints these lines:
 #
 #   instance NAME STATE HOLDER PREEMPTS SECONDS  HOLDER is the router that a backup follows, or `-`. SECONDS is the advert interval.
-#   address NAME STATE ADDRESS DEVICE WATCHED    WATCHED is 1 if keepalived notices the address's removal.
+#   address NAME STATE ADDRESS DEVICE WATCHED AT WATCHED is 1 if keepalived notices the address's removal. AT is when the state began.
 #   tracker NAME GOOD|BAD WORD…                  a script's command, or `pidof` and a process
 #   notify WORD…                                 a notify script's command
 #   override NAME                                keepalived runs a copy from override.sh
@@ -22,6 +22,7 @@ function command(    text) {
 
 instance != "" {
     if (/^   State = /) state[instance] = $3
+    if (/^   Last transition = /) changed_at[instance] = int($4)
     if (/^   Master router = /) router[instance] = $4
     # It stays 0 until the instance accepts an advert.
     if (/^   Master priority = [1-9]/) holder[instance] = router[instance]
@@ -32,7 +33,7 @@ instance != "" {
         for (field = 2; field < NF; field++) if ($field == "dev") device = $(field + 1)
         sub(/@.*/, "", device)
         sub(/\/.*/, "", $1)
-        print "address", instance, state[instance], $1, device, ($0 !~ / no[-_]track/)
+        print "address", instance, state[instance], $1, device, ($0 !~ / no[-_]track/), changed_at[instance]
     }
     if (/^   Virtual IP/) in_addresses = 1
 }

@@ -11,7 +11,7 @@ client_packages='curl'
 member_count=2
 cases='upgrade rollback reload restart patch drain dead silent failover'
 config_file=/etc/keepalived/keepalived.conf
-traps='stopped_standby faulty_standby untracked_proxy drained_through_a_reboot agent_dies_in_the_drain invalid_configuration without_vrrp group_of_one'
+traps='stopped_standby faulty_standby two_holders untracked_proxy drained_through_a_reboot agent_dies_in_the_drain invalid_configuration without_vrrp group_of_one'
 [ -z "${TRIAL_NOTIFY:-}" ] || traps='drained_through_a_reboot proxy_patch proxy_that_is_invalid proxy_that_does_not_start'
 [ -z "${TRIAL_SEVERAL:-}" ] || traps='stopped_standby drained_through_a_reboot'
 [ -z "${TRIAL_PHP:-}" ] || traps='bad_php_behind_the_floating_address bad_php_on_the_holder bad_php_behind_a_started_proxy'
@@ -177,6 +177,18 @@ faulty_standby() {
     eventually expect '*tracker proxy fails*' rollcall node get "$standby"
     expect_guard node drain "$holder" --yes --no-watch
     on "$standby" systemctl start haproxy
+}
+
+count_critical() { rollcall node list --group "$GROUP" | grep -cw critical || true; }
+
+# As behind a firewall that drops VRRP.
+two_holders() {
+    find_roles
+    note_fault
+    cut_off
+    EVENTUALLY_SECONDS=300 eventually expect 2 count_critical
+    reconnect
+    find_roles
 }
 
 untracked_proxy() {
