@@ -8,7 +8,8 @@ client_packages=$flavor-tools
 cases='upgrade rollback restart patch drain dead silent'
 config_file=/etc/$flavor/$flavor.conf
 # The last one changes the group's pack.
-traps='saves_nothing crashed_primary night_leaves_the_primary next_start file_replaced_by_a_command unsaved_user two_primaries slow_primary replicas_locked_out cluster_mode_appears cache'
+traps='saves_nothing crashed_primary night_leaves_the_primary next_start file_replaced_by_a_command unsaved_user two_primaries'
+traps+=' slow_primary replicas_locked_out cluster_mode_appears cache'
 [ -n "${TRIAL_SECURE:-}" ] || traps+=' busy_primary replica_connected_twice sentinel_appears'
 
 # add_lines MACHINE LINE…
