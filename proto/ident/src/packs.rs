@@ -12,7 +12,7 @@ const PACK_REVISIONS: &[(&str, u32)] = &[
     ("galera", 5),
     ("generic", 6),
     ("haproxy", 6),
-    ("keepalived", 6),
+    ("keepalived", 7),
     ("mariadb", 7),
     ("nginx", 5),
     ("patroni", 4),

@@ -50,6 +50,7 @@ passes! {
         dead silent failover run return twice rewrite long",
     keepalived_holder_stays_up_without_a_fit_standby: "scripts/trial keepalived stopped_standby faulty_standby \
         agent_dies_in_the_drain invalid_configuration without_vrrp",
+    keepalived_calls_two_holders_critical: "scripts/trial keepalived two_holders",
     keepalived_does_not_repeat_a_failed_handover: "scripts/trial keepalived group_of_one untracked_proxy",
     keepalived_keeps_a_bad_php_from_the_second_machine: "TRIAL_PHP=1 scripts/trial keepalived \
         bad_php_behind_the_floating_address bad_php_on_the_holder bad_php_behind_a_started_proxy discovered",
@@ -70,8 +71,10 @@ passes! {
     rabbitmq_pair_names_its_outage_and_keeps_its_queue: "TRIAL_PAIR=1 scripts/trial rabbitmq pause_minority restart drain",
     mariadb_keeps_a_replica_read_only_and_names_a_semi_synchronous_one:
         "scripts/trial mariadb writable_at_next_start semi_synchronous_replica",
+    mariadb_waits_for_a_replicated_temporary_table: "scripts/trial mariadb temporary_table",
     mariadb_waits_for_a_dump_and_tests_its_options: "scripts/trial mariadb running_dump bad_options",
     haproxy_keeps_maintenance_without_a_state_file: "scripts/trial haproxy maintenance",
+    redis_starts_no_crashed_primary_that_would_empty_its_replicas: "scripts/trial redis crashed_primary",
     redis_restarts_neither_of_two_primaries: "scripts/trial redis two_primaries",
     redis_keeps_its_users_and_a_busy_primary_alarms_nobody: "scripts/trial redis unsaved_user busy_primary",
     sentinel_keeps_its_users_and_a_busy_primary_alarms_nobody: "scripts/trial redis-sentinel unsaved_user busy_primary",
