@@ -26,7 +26,8 @@ begin_run() {
     exec 9>"$LOGS.lock"
     flock --nonblock 9 || { echo "Another run uses $LOGS. Wait for it, or set ROLLCALL_TEST_OUT to another folder." >&2 && exit 2; }
     rm -rf "$LOGS"
-    mkdir -p "$LOGS"
+    export ROLLCALL_PACKAGE_CACHE=$LOGS/package-cache
+    mkdir -p "$ROLLCALL_PACKAGE_CACHE"
     touch "$LOGS"/{results,skipped,left-out}
     trap kill_background_jobs EXIT
 }

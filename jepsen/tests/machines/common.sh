@@ -55,9 +55,21 @@ property() {
     on "$1" systemctl show --value -p "$3" "$2"
 }
 
-# build_packages FORMAT REVISION: the machines find them in /mnt/REVISION.
+# build_packages FORMAT REVISION: the machines find them in /mnt/REVISION, and it prints their paths.
+# Compressing them costs more than many a test, so the tests of one run share them.
 build_packages() {
-    "$REPOSITORY/scripts/package" --programs "$PROGRAMS" --format "$1" --revision "$2" --out "$SITE/shared/$2"
+    local cache=${ROLLCALL_PACKAGE_CACHE:-$SITE/packages} built
+    built=$cache/$1-$2-$(stat -Lc '%i %y' "$PROGRAMS"/rollcall{,-coordinator,-node} | cksum | cut -d ' ' -f 1)
+    mkdir -p "$built" "$SITE/shared/$2"
+    # The user who has called sudo must be able to delete them.
+    chown --reference="$cache" "$built"
+    (
+        flock 9
+        [ -e "$built.done" ] || "$REPOSITORY/scripts/package" --programs "$PROGRAMS" --format "$1" --revision "$2" --out "$built" >/dev/null || exit
+        touch "$built.done"
+    ) 9>"$built.lock" || return
+    cp "$built"/* "$SITE/shared/$2"
+    printf '%s\n' "$SITE/shared/$2"/rollcall*."$1"
 }
 
 # boot_with_packages MACHINE…: the packages are in the working folder of `on`, but not installed.
