@@ -17,6 +17,7 @@ mod authority;
 mod certificates;
 mod channel;
 mod cluster;
+mod current_scans;
 mod effects;
 mod enrolment;
 mod event;

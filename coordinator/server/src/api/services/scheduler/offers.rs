@@ -15,6 +15,7 @@ use tonic::Status;
 
 use super::staging::Survey;
 use super::{Scheduler, WRITE_TIMEOUT};
+use crate::api::services::current_scans::{ask_machines, await_scans};
 use crate::api::services::task_patch::ask;
 use crate::consensus::proposals::propose;
 use crate::consensus::raft::Consensus;
@@ -47,7 +48,7 @@ impl Scheduler {
             return Ok(());
         };
         let newest = self.plans_of_newest(&state, schedule).await?;
-        let mut pending = self.pending_packages(consensus, &state, schedule, &newest).await?;
+        let mut pending = self.pending_packages(&state, schedule, &newest).await?;
         // ORDER: last, so that these are the versions that staging runs now.
         let Survey { silent, phased } = self.survey_staging(consensus, &follow.staging).await?;
         for (key, package) in &mut pending {
@@ -112,7 +113,6 @@ impl Scheduler {
     /// The updates of its machines, and those of the groups that it shares with staging.
     async fn pending_packages(
         &self,
-        consensus: &Consensus,
         state: &State,
         schedule: &Schedule,
         newest: &Plans,
@@ -128,7 +128,7 @@ impl Scheduler {
         let asked = state.nodes().values().filter(is_asked).map(|node| node.id).collect();
         let is_excluded = schedule.spec.exclusion_test();
         let mut pending: BTreeMap<OfferKey, PendingPackage> = BTreeMap::new();
-        for (id, answer) in self.await_scans(consensus, v1::UpdatesQuery::default(), asked).await? {
+        for (id, answer) in await_scans(&self.api, &self.sessions, v1::UpdatesQuery::default(), asked).await? {
             let Some(support) = &state.nodes()[&id].task_support else { continue };
             let planned: BTreeSet<&String> =
                 newest.get(&id).iter().flat_map(|plan| &plan.changes).map(|change| &change.name).collect();
@@ -203,7 +203,7 @@ impl Scheduler {
         patch.keep_going.get_or_insert_default().keeps_lists = true;
         // The peer waits longer for a question that may refresh, as it must for any plan.
         let query = v1::InventoryQuery { patch: Some(patch), refresh: true, ..v1::InventoryQuery::default() };
-        let answers = self.ask_machines(state, query, nodes).await?;
+        let answers = ask_machines(&self.api, &self.sessions, state, query, nodes).await?;
         Ok(answers.into_iter().filter_map(|(id, answer)| Some((id, answer.patch?))).collect())
     }
 

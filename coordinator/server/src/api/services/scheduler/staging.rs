@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep};
 use tonic::Status;
 
 use super::{Scheduler, WRITE_TIMEOUT};
+use crate::api::services::current_scans::await_scans;
 use crate::consensus::raft::Consensus;
 use crate::messages::convert::parse_package_names;
 
@@ -67,7 +68,7 @@ impl Scheduler {
         let asked = in_service.iter().filter(|node| node.session().is_some() && !node.ignores_staging());
         let installed = Some(v1::InstalledQuery { no_restart: staging.spec.patch.rules.not_restarted.clone() });
         let query = v1::UpdatesQuery { installed, ..v1::UpdatesQuery::default() };
-        let mut answers = self.await_scans(consensus, query, asked.map(|node| node.id).collect()).await?;
+        let mut answers = await_scans(&self.api, &self.sessions, query, asked.map(|node| node.id).collect()).await?;
         let mut found = Found::new();
         let mut survey = Survey::default();
         for node in in_service {
