@@ -211,6 +211,12 @@ like_installs_the_same_versions_or_names_the_withdrawn_one() {
     finishes "$patch"
     library libstaged 3
     answers 1 "1h" patch --yes --like "$patch" --min-age 1h
+    if [ "$MANAGER" = apt ]; then
+        install_shipped m1 --allow-downgrades libstaged=1
+        answers 1 "libstaged was downgraded from 2 to 1 on m1" patch --yes --like "$patch"
+        expect_package m2 libstaged 1
+        install_shipped m1 libstaged=2
+    fi
     answers 0 succeeded patch --yes --like "$patch"
     expect_package m1 libstaged 2
     expect_package m2 libstaged 2

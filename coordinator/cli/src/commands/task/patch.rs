@@ -51,7 +51,8 @@ so leave time for one turn. Without --until, --keep-going ends when no machine h
 the groups' longest progress_deadline.
 
 --like installs only what the other patch has installed, also a phased update. It refuses a patch
-whose machines are not healthy now, and an outage of their groups restarts --min-age.
+whose machines are not healthy now, or have downgraded one of its packages. An outage of their
+groups restarts --min-age.
 
 --remove-old-kernels also keeps the kernel that the boot loader takes, and one that is held,
 excluded or needed by another package.")]

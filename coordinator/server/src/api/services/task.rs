@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+use futures::TryFutureExt as _;
 use prost::Message as _;
 use rollcall_ident::{Accepted, Feature, NodeId, RolloutId, WallTime, mask_arguments};
 use rollcall_proto::v1;
@@ -15,7 +16,7 @@ use super::rollout::start_with;
 use super::task_patch::{lacks_versions, settle};
 use super::task_plans::{explained, machine_plans};
 use super::task_selection::select_machines;
-use super::task_versions::{expect_known_platforms, versions_like};
+use super::task_versions::{expect_known_platforms, expect_no_downgrade, versions_like};
 use super::{ResponseStream, Services};
 use crate::api::calls::{Api, Caller};
 use crate::consensus::raft::View;
@@ -38,7 +39,8 @@ impl TaskService for Services {
             let (plans, _) = settle(&self.api, &self.sessions, &mut start, guards.as_ref(), true).await?;
             Box::pin(futures::stream::iter(plans.into_iter().map(Ok)))
         } else {
-            machine_plans(&self.api, &self.sessions, &view.state, &start, guards.as_ref())?
+            let plans = machine_plans(&self.api, &self.sessions, &view.state, &start, guards.as_ref())?;
+            if start.like.is_some() { self.unless_downgraded(start.clone(), plans) } else { plans }
         };
         Ok(Response::new(explained(self.api.consensus()?, State::clone(&view.state), start, answers)))
     }
@@ -69,6 +71,18 @@ impl TaskService for Services {
 }
 
 impl Services {
+    /// The check is part of the stream, because a client waits longer for an answer than for the stream to open.
+    fn unless_downgraded(
+        &self,
+        start: StartTask,
+        plans: ResponseStream<v1::MachinePlan>,
+    ) -> ResponseStream<v1::MachinePlan> {
+        let api = self.api.clone();
+        let sessions = self.sessions.clone();
+        let checked = async move { expect_no_downgrade(&api, &sessions, &start).await.map(|()| plans) };
+        Box::pin(checked.try_flatten_stream())
+    }
+
     /// Turns a request into a command that the caller may give. A patch may still lack its versions.
     async fn resolve(&self, caller: &Caller, request: &v1::TaskRequest) -> Result<(View, StartTask), Status> {
         let mut job = job_of(request)?;

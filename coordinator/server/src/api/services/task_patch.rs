@@ -16,7 +16,7 @@ use tonic::Status;
 
 use super::ResponseStream;
 use super::task_plans::machine_plans;
-use super::task_versions::{expect_plans, highest_versions};
+use super::task_versions::{expect_no_downgrade, expect_plans, highest_versions};
 use crate::api::calls::Api;
 use crate::duties::sessions::Sessions;
 use crate::messages::convert::refused_by_planner;
@@ -33,6 +33,9 @@ pub(super) async fn settle(
     guards: Option<&Accepted>,
     is_strict: bool,
 ) -> Result<(Vec<v1::MachinePlan>, Survey), Status> {
+    if start.like.is_some() {
+        expect_no_downgrade(api, sessions, start).await?;
+    }
     let (plans, survey) = ask(api, sessions, start, guards, is_strict).await?;
     if start.like.is_some() {
         survey.check_offered().map_err(|refusal| refused_by_planner(&refusal))?;

@@ -4,13 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{Millis, NodeId, RolloutId, WallTime};
 use rollcall_planning::patch::sets_to_wire;
+use rollcall_proto::v1;
 use rollcall_rollout::{
-    Group, Job, JobKind, Node, Phase, Rejection, RolloutStatus, State, Step, Task, VersionSets, outage_in,
+    Group, Job, JobKind, Node, Phase, Rejection, RolloutStatus, StartTask, State, Step, Task, VersionSets, outage_in,
     trouble_of_machine,
 };
+use rollcall_upgrades::Manager;
 use rollcall_upgrades::patch::Survey;
 use tonic::{Code, Status};
 
+use super::current_scans::await_scans;
+use crate::api::calls::Api;
+use crate::duties::sessions::Sessions;
 use crate::messages::convert::{self, FieldError};
 
 /// The highest version of each package that the machines of each platform would install.
@@ -91,17 +96,60 @@ fn groups_of<'a>(state: &'a State, task: &'a Task) -> impl Iterator<Item = &'a G
     task.machines.groups.iter().filter_map(|name| state.groups().get(name))
 }
 
+/// The machines that the patch has succeeded on, and that are in service.
+fn patched_machines<'a>(state: &'a State, task: &Task) -> Vec<&'a Node> {
+    let succeeded = task.steps.values().filter(|step| step.phase == Phase::Succeeded);
+    succeeded.filter_map(|step| state.nodes().get(&step.node)).filter(|node| node.out.is_none()).collect()
+}
+
 /// The patch proves its versions only while the machines that took them are healthy.
 fn expect_health(state: &State, task: &Task) -> Result<(), Status> {
-    let patched = task.steps.values().filter(|step| step.phase == Phase::Succeeded);
-    let patched: Vec<&Node> =
-        patched.filter_map(|step| state.nodes().get(&step.node)).filter(|it| it.out.is_none()).collect();
+    let patched = patched_machines(state, task);
     let trouble = groups_of(state, task)
         .find_map(|group| outage_in(state, group))
         .or_else(|| patched.iter().find_map(|node| Some(trouble_of_machine(state, node)?.to_string())));
     let trouble = trouble.or_else(|| patched.is_empty().then(|| "its machines are out or were removed".to_owned()));
     trouble
         .map_or(Ok(()), |trouble| Err(refusal("like_unhealthy", format!("{} proves nothing now: {trouble}", task.id))))
+}
+
+/// The patch in `like` proves no version that somebody has downgraded since. Only the agents know that, and one may take
+/// minutes for its scan. An agent of version 0.7, or one that reports no updates, can't say.
+pub(super) async fn expect_no_downgrade(api: &Api, sessions: &Sessions, start: &StartTask) -> Result<(), Status> {
+    let state = api.consensus()?.state().state;
+    let Some(task) = start.like.and_then(|id| state.tasks().get(&id)) else { return Ok(()) };
+    let mut asked = patched_machines(&state, task);
+    asked.retain(|node| !node.ignores_staging() && node.pending.is_some());
+    let query = v1::UpdatesQuery { installed: Some(v1::InstalledQuery::default()), ..v1::UpdatesQuery::default() };
+    let mut answers = await_scans(api, sessions, query, asked.iter().map(|node| node.id).collect()).await?;
+    for node in asked {
+        let answer = answers.remove(&node.id).unwrap_or_default();
+        let installed = answer.updates.map(|list| list.installed).unwrap_or_default();
+        if installed.is_empty() {
+            let message = format!(
+                "{} proves nothing now: {name} has not named its versions; see `rollcall updates --nodes {name}`",
+                task.id,
+                name = node.name
+            );
+            return Err(refusal("like_unhealthy", message));
+        }
+        if let Some(downgrade) = downgrade_on(task, node, &installed) {
+            return Err(refusal("like_untried", format!("{} proves nothing: {downgrade}", task.id)));
+        }
+    }
+    Ok(())
+}
+
+/// Names the first package that is older than the patch has left it. A later patch may have raised or removed others.
+fn downgrade_on(task: &Task, node: &Node, installed: &[v1::InstalledVersion]) -> Option<String> {
+    let installed: BTreeMap<&String, &String> = installed.iter().map(|row| (&row.name, &row.version)).collect();
+    task.versions_received_by(&task.steps[&node.id]).iter().find_map(|received| {
+        let present = installed.get(&received.name)?;
+        let is_older = Manager::of_platform(&received.platform).compare(present, &received.version).is_lt();
+        is_older.then(|| {
+            format!("{} was downgraded from {} to {present} on {}", received.name, received.version, node.name)
+        })
+    })
 }
 
 fn expect_success_before(state: &State, task: &Task, min_age: Millis, now: WallTime) -> Result<(), Status> {

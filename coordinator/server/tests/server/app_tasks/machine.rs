@@ -35,6 +35,8 @@ pub struct Setup {
     pub breaks: bool,
     /// It also fails in a rollback.
     pub stays_broken: bool,
+    /// It reports its pending updates.
+    pub reports_updates: bool,
 }
 
 impl Setup {
@@ -52,6 +54,7 @@ impl Setup {
             lacks_systemd: false,
             breaks: false,
             stays_broken: false,
+            reports_updates: false,
         }
     }
 
@@ -79,6 +82,8 @@ pub struct Diary {
     pub queries: Vec<v1::InventoryQuery>,
     /// The jobs that it has begun, by rollout and try.
     pub jobs: BTreeMap<(String, u32), v1::Job>,
+    /// The version of the package that its scans find. Only a test changes it.
+    pub installed: Option<&'static str>,
 }
 
 pub struct Machine {
@@ -116,6 +121,9 @@ impl Agent {
             lacks_systemd: self.setup.lacks_systemd,
         };
         assert_eq!(session.report(report::Kind::TaskSupport(support)).await.refusal, "");
+        if self.setup.reports_updates {
+            assert_eq!(session.report(report::Kind::Pending(v1::PendingUpdates::default())).await.refusal, "");
+        }
         Some(session)
     }
 
@@ -247,7 +255,13 @@ impl Agent {
             let matched_patterns = patterns.filter(|pattern| *pattern == PACKAGE).cloned().collect();
             v1::PatchPlan { matched_patterns, ..self.plan(&patch.sets) }
         });
-        let updates = query.updates.as_ref().and(self.setup.scan.clone());
+        let installed = Vec::from_iter(self.diary.lock().unwrap().installed.map(|version| v1::InstalledVersion {
+            name: PACKAGE.to_owned(),
+            version: version.to_owned(),
+            in_use: true,
+        }));
+        let scan = self.setup.scan.clone().map(|scan| v1::UpdateList { installed, ..scan });
+        let updates = query.updates.as_ref().and(scan);
         let inventory = v1::Inventory { number: query.number, patch, updates, problem, ..Default::default() };
         self.diary.lock().unwrap().queries.push(query);
         agent_message::Kind::Inventory(inventory)

@@ -86,6 +86,34 @@ async fn patch_like_another_needs_its_success_its_age_its_platform_and_its_healt
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn patch_like_another_refuses_a_version_that_was_downgraded_since() {
+    let cluster = Cluster::steady(1).await;
+    let (peer, addresses) = (&cluster.peers[0], cluster.addresses());
+    declare(peer, GROUP).await;
+    let setup = |number| Setup { offer: "3.0.9", reports_updates: true, ..Setup::new(number, GROUP) };
+    let staging = Setup { scan: Some(v1::UpdateList::default()), ..setup(1) }.start(&addresses).await;
+    let old_agent = setup(2).start(&addresses).await;
+    let production = setup(3).start(&addresses).await;
+    let first = succeed(peer, patch(&["web-1", "web-2"])).await.rollout_id;
+    let like = v1::TaskRequest { like: first, ..patch(&["web-3"]) };
+    let strict = v1::TaskRequest { strict: true, ..like.clone() };
+
+    assert_refused(plan(peer, like.clone()).await, "like_unhealthy", "web-1 has not named its versions");
+    staging.diary().installed = Some("3.0.1");
+    let downgrade = "libssl3 was downgraded from 3.0.9 to 3.0.1 on web-1";
+    assert_refused(plan(peer, like.clone()).await, "like_untried", downgrade);
+    assert_refused(start(peer, strict).await, "like_untried", downgrade);
+    assert_eq!(production.diary().queries, []);
+
+    for same_or_newer in ["3.0.9", "3.0.10"] {
+        staging.diary().installed = Some(same_or_newer);
+        let plans = plan(peer, like.clone()).await.unwrap();
+        assert_eq!(plans["web-3"].patch.as_ref().unwrap().changes[0].to, "3.0.9");
+    }
+    assert!(old_agent.diary().queries.iter().all(|query| query.updates.is_none()));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn versions_that_failed_on_a_skipped_machine_are_not_repeated() {
     let cluster = Cluster::steady(1).await;
     let (peer, addresses) = (&cluster.peers[0], cluster.addresses());
