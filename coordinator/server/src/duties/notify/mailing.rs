@@ -6,6 +6,8 @@
 //! | 5xx | one recipient | It misses this mail if another has got it, and is tried again with the next. |
 //! | 5xx | every recipient, the login or the sender, also after the text | All mail waits, and is tried hourly. |
 //! | 5xx | the mail's text | Nobody else gets this mail. |
+//!
+//! The time for which all mail has waited does not count towards the three days.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,6 +26,8 @@ pub(super) struct Mailing {
     recipients: Recipients,
     /// For each address that waits after a refusal: its last pause, and the end of that.
     pauses: BTreeMap<String, (Duration, Instant)>,
+    /// The last refusal of the route, or else the first attempt. A new leader and a changed receiver know of no earlier one.
+    tried_since: Instant,
 }
 
 /// What to do about a queue.
@@ -37,8 +41,18 @@ pub(super) enum Next {
 }
 
 impl Mailing {
-    pub fn new(addresses: Vec<Address>, recipients: Recipients) -> Self {
-        Self { addresses, recipients, pauses: BTreeMap::new() }
+    pub fn new(addresses: Vec<Address>, recipients: Recipients, now: Instant) -> Self {
+        Self { addresses, recipients, pauses: BTreeMap::new(), tried_since: now }
+    }
+
+    /// The server has refused the login, the sender or all recipients.
+    pub fn note_refused_route(&mut self, now: Instant) {
+        self.tried_since = now;
+    }
+
+    /// The part of a mail's age in which it could have been delivered. Only that counts towards giving it up.
+    pub fn counted_age(&self, age: Duration, now: Instant) -> Duration {
+        age.min(now.saturating_duration_since(self.tried_since))
     }
 
     /// `queue` is not empty.
@@ -154,7 +168,9 @@ fn refusal_of(whom: &str, refusals: &Refusals) -> Failed {
 #[cfg(test)]
 mod tests {
     use rollcall_ident::Revision;
+    use rollcall_rollout::MessageFormat;
 
+    use super::super::reaction::Reaction;
     use super::*;
 
     const QUEUE: [MessageId; 2] =
@@ -164,6 +180,7 @@ mod tests {
         Mailing::new(
             vec!["ann@example.org".parse().unwrap(), "bob@example.org".parse().unwrap()],
             Recipients::default(),
+            Instant::now(),
         )
     }
 
@@ -188,6 +205,23 @@ mod tests {
         attempt(&mut mailing, [250, 452], 73, now + LONGEST_PAUSE * 2).unwrap();
         assert_eq!(mailing.why_abandoned(QUEUE[0]).unwrap(), "it refuses a recipient: 452");
         assert!(mailing.is_settled(QUEUE[0]) && !mailing.is_settled(QUEUE[1]));
+    }
+
+    #[test]
+    fn mail_that_has_waited_for_its_route_gets_three_more_days() {
+        let mut mailing = mailing();
+        let began_at = Instant::now();
+        // The mail is four days old at the first attempt.
+        let reaction_after = |mailing: &Mailing, hours| {
+            let passed = Duration::from_hours(hours);
+            let age = mailing.counted_age(Duration::from_hours(96) + passed, began_at + passed);
+            Reaction::to(&Failed::default(), MessageFormat::Json, 100, age)
+        };
+        assert_eq!(reaction_after(&mailing, 1), Reaction::Retry);
+        mailing.note_refused_route(began_at + Duration::from_hours(100));
+        assert_eq!(reaction_after(&mailing, 171), Reaction::Retry);
+        assert_eq!(reaction_after(&mailing, 173), Reaction::Drop);
+        assert_eq!(mailing.counted_age(FIRST_PAUSE, began_at + Duration::from_hours(173)), FIRST_PAUSE);
     }
 
     #[test]

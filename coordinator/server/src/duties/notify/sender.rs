@@ -135,7 +135,9 @@ impl Sender {
         first: &Payload,
     ) -> Result<(), Instant> {
         let queue = Vec::from_iter(receiver.queue.keys().copied());
-        let mailing = self.mailing.get_or_insert_with(|| Mailing::new(route.addresses(), receiver.recipients.clone()));
+        let mailing = self
+            .mailing
+            .get_or_insert_with(|| Mailing::new(route.addresses(), receiver.recipients.clone(), Instant::now()));
         mailing.forget_before(queue[0]);
         let (message, to) = match mailing.next(&queue, Instant::now()) {
             Next::Send(message, to) => (message, to),
@@ -157,15 +159,18 @@ impl Sender {
             if !refusals.is_empty() {
                 tracing::warn!(receiver = %self.name, %message, problem = %in_words(&refusals), "a recipient is refused");
             }
-            mailing.note(message, age_of(&payload), &to, &refusals, Instant::now())
+            let now = Instant::now();
+            mailing.note(message, mailing.counted_age(age_of(&payload), now), &to, &refusals, now)
         });
         match noted {
             Ok(()) => {}
             Err(MailFailure::BodyRefused(failed)) => mailing.abandon(message, failed.to_string()),
             Err(MailFailure::Transient(failed)) => {
-                return self.react(view, receiver, queue[0], &failed, age_of(first)).await;
+                let age = mailing.counted_age(age_of(first), Instant::now());
+                return self.react(view, receiver, queue[0], &failed, age).await;
             }
             Err(MailFailure::RouteRefused(failed)) => {
+                mailing.note_refused_route(Instant::now());
                 let failed = Failed { retry_after: REFUSED_ROUTE_PAUSE, ..failed };
                 // The mail is kept, however old it is.
                 return self.react(view, receiver, queue[0], &failed, Duration::ZERO).await;
