@@ -104,17 +104,13 @@ pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
         sentences.push(format!("it upgrades {}", upgraded.join(", ")));
     }
     if schedule.spec.patch.rules.rolls_back_on_failure {
-        let names = |groups: &[&Group]| Vec::from_iter(groups.iter().map(|group| group.name.as_str())).join(", ");
         if !databases.is_empty() {
-            sentences.push(format!(
-                "a failed upgrade of {} pauses, because a downgrade restores no data",
-                names(&databases)
-            ));
+            let names = Vec::from_iter(databases.iter().map(|group| group.name.as_str())).join(", ");
+            sentences.push(format!("a failed upgrade of {names} pauses, because a downgrade restores no data"));
         }
-        if !others.is_empty() {
+        for Group { name, .. } in others {
             sentences.push(format!(
-                "a failed upgrade of {} still pauses; to take it back too, run `rollcall adopt GROUP --on-failure rollback`",
-                names(&others)
+                "a failed upgrade of {name} still pauses; to take it back too, run `rollcall adopt {name} --on-failure rollback`"
             ));
         }
     }

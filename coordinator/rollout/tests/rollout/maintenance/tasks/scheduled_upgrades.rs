@@ -94,8 +94,9 @@ pub fn perform(world: &mut World, name: &ScheduleName, words: &[&str], unasked: 
     };
     match words {
         ["store", rest @ ..] => world.propose(releases::command(world, &[&["upload-pack"], rest].concat()).unwrap()),
-        ["adopt"] => {
-            let adoption = Adoption { unit: "redis".to_owned(), release: release("1") };
+        ["adopt", unit @ ..] => {
+            let unit = unit.first().copied().unwrap_or("redis");
+            let adoption = Adoption { unit: unit.to_owned(), release: release("1") };
             let patch = AssignmentPatch {
                 names: Some(["a".parse().unwrap()].into()),
                 is_systemd: Some(true),
@@ -158,6 +159,15 @@ fn scenarios_with_the_way_back_of_a_nights_upgrade_hold() {
 fn messages_of_nights_say_what_is_down_and_what_to_do() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maintenance/night_messages.txt");
     run(&evening_with_rollbacks(), &std::fs::read_to_string(path).unwrap());
+}
+
+#[test]
+fn preview_has_the_command_for_a_group_whose_failed_upgrade_would_pause() {
+    let evening = EVENING.replace("schedule adopt", "schedule adopt shop").replace("03:00 3h", "03:00 3h rollback");
+    run(
+        &format!("{evening}; group scheduled_rollbacks=false"),
+        "? schedule preview => run `rollcall adopt redis.default --on-failure rollback`",
+    );
 }
 
 /// The group runs version 1.0.1 of its package.
