@@ -6,21 +6,22 @@ use std::collections::BTreeMap;
 
 use rollcall_ident::{mask_arguments, mask_secrets, setting_has_secret};
 
+use crate::model::answer::WaitingOn;
 use crate::model::history::Event;
 use crate::model::notify::{Notice, NotifyEvent, RolloutFacts, TaskFacts, Topic};
 use crate::model::store::StoredRelease;
-use crate::model::task::{TaskChange, quoted};
+use crate::model::task::{StepChange, TaskChange, quoted};
 
 impl Event {
     /// The event as every viewer may read it.
     #[must_use]
     pub fn masked(mut self) -> Self {
         match &mut self {
-            Self::Task(event) if event.kind.is_run() => {
-                if let TaskChange::Started { job, .. } = &mut event.change {
-                    *job = mask_description(job);
-                }
-            }
+            Self::Task(event) => match &mut event.change {
+                TaskChange::Started { job, .. } if event.kind.is_run() => *job = mask_description(job),
+                TaskChange::Step { change: StepChange::Left(on), .. } => mask_wait(on),
+                _ => {}
+            },
             Self::Notify(NotifyEvent::MessageQueued(notice)) => **notice = notice.masked(),
             _ => {}
         }
@@ -62,6 +63,18 @@ fn mask_task(facts: &mut TaskFacts) {
 
 fn mask_reason<Kind, Target>(facts: &mut RolloutFacts<Kind, Target>) {
     facts.reason = facts.reason.as_deref().map(mask_secrets);
+    facts.waiting.iter_mut().for_each(mask_wait);
+}
+
+/// A wait quotes the reason of a freeze or a hold.
+fn mask_wait(on: &mut WaitingOn) {
+    match on {
+        WaitingOn::Frozen { reason, .. } | WaitingOn::NodeHeld { reason, .. } => {
+            *reason = reason.as_deref().map(mask_secrets);
+        }
+        WaitingOn::MachineNeeded { on, .. } => mask_wait(&mut on.0),
+        _ => {}
+    }
 }
 
 /// Masks the description of a run, or its beginning.

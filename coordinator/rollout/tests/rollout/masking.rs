@@ -3,7 +3,7 @@
 use rollcall_ident::RolloutId;
 use rollcall_rollout::{
     Event, Job, JobKind, Notice, NoticeKind, NotifyEvent, RolloutStatus, RunJob, TaskChange, TaskEvent, TaskFacts,
-    Topic,
+    Topic, WaitingOn,
 };
 
 fn run(line: &str) -> Job {
@@ -13,6 +13,16 @@ fn run(line: &str) -> Job {
 fn started(job: String) -> Event {
     let change = TaskChange::Started { job, machine_count: 1 };
     Event::Task(Box::new(TaskEvent { rollout: RolloutId(7), kind: JobKind::Run, change }))
+}
+
+fn old_hold() -> WaitingOn {
+    WaitingOn::NodeHeld { node: "db-1".parse().unwrap(), by: "ann".to_owned(), reason: Some("token=sesame".to_owned()) }
+}
+
+#[test]
+fn old_wait_is_masked_except_in_the_form_that_apply_stores() {
+    assert_eq!(old_hold().to_string(), "db-1, which ann holds: token=***");
+    assert_eq!(format!("{:#}", old_hold()), "db-1, which ann holds: token=sesame");
 }
 
 #[test]
@@ -39,7 +49,7 @@ fn old_notice_loses_a_password_that_its_cut_has_left() {
         done_count: 0,
         step_count: 1,
         pause: None,
-        waiting: None,
+        waiting: Some(old_hold()),
         node: None,
         detail: "".into(),
         by: None,

@@ -14,6 +14,7 @@ mod app_events;
 mod app_inspection;
 mod app_large_rollout;
 mod app_logs;
+mod app_old_reasons;
 mod app_process;
 mod app_quorum;
 mod app_recover;

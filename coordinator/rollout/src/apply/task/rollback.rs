@@ -131,7 +131,7 @@ impl Transition<'_> {
         let wait = || {
             task.waiting
                 .as_ref()
-                .map(|it| Cause::StillWaitsFor.because(Reason::from(it.on.to_string().as_str()).causes()))
+                .map(|it| Cause::StillWaitsFor.because(Reason::from(format!("{:#}", it.on).as_str()).causes()))
         };
         let detail = failure.or_else(|| task.machines.unit_problem_of(node).cloned()).or_else(wait).unwrap_or_default();
         self.end_task(id, RolloutStatus::Stopped, Cause::RollbackGivenUp.because(detail.causes()));

@@ -33,7 +33,7 @@ pub use alerts::heartbeat_warning;
 pub use copies::{REFUSED_AGENT_RETRY, copy_advice};
 pub use problems::LastingErrors;
 
-use rollcall_ident::{Millis, StableSort as _};
+use rollcall_ident::{Millis, StableSort as _, mask_secrets};
 
 use crate::derived::advice::AdviceList;
 use crate::model::concern::{Concern, ConcernKind, ConcernSeverity, Subject};
@@ -312,7 +312,7 @@ pub fn few<'a>(names: impl IntoIterator<Item = &'a str>) -> Option<String> {
 }
 
 fn because(reason: Option<&str>) -> String {
-    reason.map_or_else(String::new, |reason| format!(": {reason}"))
+    reason.map_or_else(String::new, |reason| format!(": {}", mask_secrets(reason)))
 }
 
 /// An invariant is broken. This is a bug in Rollcall. Severity: error.

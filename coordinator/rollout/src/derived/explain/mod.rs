@@ -41,7 +41,7 @@ use pause::members_behind_pause;
 pub(crate) use pause::wait_after_resume;
 pub(crate) use remains::{remains_in_words, shown_status, suspects_advice};
 pub(crate) use revert::revert_advice;
-use rollcall_ident::{GroupName, NodeId, RolloutId, StableSort as _};
+use rollcall_ident::{GroupName, NodeId, RolloutId, StableSort as _, mask_secrets};
 pub(crate) use task::task_advice;
 pub use task::{task_step_waits_on, task_steps_in_order};
 pub(crate) use upgrade::{upgrade_advice, why_nothing_went_back};
@@ -100,6 +100,11 @@ pub fn step_waits_on(state: &State, rollout: &Rollout, step: &Step) -> WaitingOn
 
 fn with_detail(text: String, detail: Option<&impl Display>) -> String {
     detail.map(|detail| format!("{text}: {detail}")).unwrap_or(text)
+}
+
+/// Adds a person's reason. Version 0.7 has stored it with its secrets.
+fn with_reason(text: String, reason: Option<&str>) -> String {
+    with_detail(text, reason.map(mask_secrets).as_ref())
 }
 
 /// Offers `rollback` for the group's last rollout that was no restart.
@@ -219,8 +224,10 @@ impl Chain<'_> {
             (Some(target), false) => {
                 let last = self.state.latest_rollout(&group.name).filter(|last| !last.kind.is_restart());
                 let last = last.and_then(|last| Some((last, last.ended.as_ref()?)));
-                let how =
-                    last.map_or_else(|| "did not finish".to_owned(), |(_, ended)| format!("has ended: {}", ended.why));
+                let how = last.map_or_else(
+                    || "did not finish".to_owned(),
+                    |(_, ended)| format!("has ended: {}", ended.why.masked()),
+                );
                 let last_target = last.map_or(target, |(last, _)| &last.target);
                 let text = format!("its last rollout, to {last_target}, {how}; no rollout starts automatically");
                 let since = last.map_or(now, |(_, ended)| ended.at);
@@ -250,8 +257,11 @@ impl Chain<'_> {
     fn rollout(&mut self, rollout: &Rollout, depth: u32) {
         let subject = format!("rollout {}", rollout.id);
         if let Some(ended) = &rollout.ended {
-            let text =
-                format!("it has ended, {}: {}", remains::status_with(rollout.status, rollout.left_count()), ended.why);
+            let text = format!(
+                "it has ended, {}: {}",
+                remains::status_with(rollout.status, rollout.left_count()),
+                ended.why.masked()
+            );
             let by = Advice::new("start a new rollout to change the group", Action::None);
             self.link(depth, subject, "ended", text, ended.at, by);
             self.left_steps("upgrade", rollout, rollout.left_count(), depth + 1);
@@ -264,7 +274,7 @@ impl Chain<'_> {
             };
             self.link(depth, subject.clone(), on.name(), text, since, advice_on(self.state, &on, rollout));
             if let Some(back) = &rollout.going_back {
-                let text = format!("it is rolling back: {}", back.why);
+                let text = format!("it is rolling back: {}", back.why.masked());
                 let by = Advice::wait("wait until every updated member is rolled back");
                 self.link(depth + 1, subject, "going_back", text, back.at, by);
             }
@@ -432,7 +442,7 @@ impl Chain<'_> {
 
     fn hold_of(&mut self, node: &Node, depth: u32) {
         let Some(hold) = &node.hold else { return };
-        let text = with_detail(format!("{} holds it", hold.by.0), hold.reason.as_ref());
+        let text = with_reason(format!("{} holds it", hold.by.0), hold.reason.as_deref());
         let wait = hold.until.map(|until| Advice::wait(format!("wait until {}", in_words(until))));
         let by = self.unless_given(node, AdviceList::from(wait).or(release(&node.name)));
         self.link(depth, format!("node {}", node.name), "held", text, hold.at, by);

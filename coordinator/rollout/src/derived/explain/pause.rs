@@ -6,7 +6,7 @@ use super::advice::{AVOID_KILLS, GIVE_UP, abort, remedies, resume, retry_advice,
 use super::alerts::culprit_advice;
 use super::hooks::skip_failed_hook;
 use super::member::{away_advice, clear_health, good_release, repair};
-use super::{Chain, with_detail};
+use super::{Chain, with_reason};
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::model::answer::WaitingOn;
 use crate::model::policy::in_words;
@@ -207,7 +207,7 @@ impl Chain<'_> {
         let present_wait = wait_after_resume(self.state, rollout);
         self.past_causes(rollout, &members_behind_pause(self.state, rollout), present_wait.as_ref(), depth);
         let Some(paused) = &rollout.paused_by else { return };
-        let text = with_detail(format!("{} paused it", paused.by.0), paused.reason.as_ref());
+        let text = with_reason(format!("{} paused it", paused.by.0), paused.reason.as_deref());
         let until = self.state.alarm(&AlarmKey::ResumeRollout(rollout.id));
         let wait = until.map(|until| Advice::wait(format!("wait until {}", in_words(until))));
         let advice = AdviceList::from(wait).or(resume(rollout)).accepted_by(self.state);

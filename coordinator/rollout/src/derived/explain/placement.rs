@@ -6,7 +6,7 @@ use super::advice::release;
 use super::advice_on;
 use super::disruption::recovery_advice;
 use super::member::{away_advice, end_repair, health_advice, recheck_advice, start_advice};
-use super::{Chain, MAX_STEPS, with_detail};
+use super::{Chain, MAX_STEPS, with_reason};
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::model::answer::{NameList, WaitingOn};
 use crate::model::policy::in_words;
@@ -136,7 +136,7 @@ impl Chain<'_> {
         };
         let text = format!(
             "{}; {effect} {}",
-            with_detail(format!("{} took it out", out.by.0), out.reason.as_ref()),
+            with_reason(format!("{} took it out", out.by.0), out.reason.as_deref()),
             group.name
         );
         let wait = out.until.map(|until| Advice::wait(format!("wait until {}", in_words(until))));

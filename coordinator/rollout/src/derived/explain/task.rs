@@ -13,7 +13,7 @@ use super::member::{away_advice, clear_health, let_go_advice, quorum_advice, rep
 use super::placement::budget_advice;
 use super::remains::{shown_status, suspects_advice};
 use super::revert::ignored_order_advice;
-use super::{Chain, MAX_STEPS, with_detail};
+use super::{Chain, MAX_STEPS, with_detail, with_reason};
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::derived::staging::end_of_trouble;
 use crate::model::answer::WaitingOn;
@@ -263,7 +263,7 @@ impl Chain<'_> {
     pub(super) fn task(&mut self, task: &Task, depth: u32) {
         let (state, subject) = (self.state, format!("rollout {}", task.id));
         if let Some(ended) = &task.ended {
-            let text = format!("it has ended, {}: {}", shown_status(task), ended.why);
+            let text = format!("it has ended, {}: {}", shown_status(task), ended.why.masked());
             let advice = if task.machines.left_count == 0 {
                 Advice::none()
             } else {
@@ -277,7 +277,7 @@ impl Chain<'_> {
             let text = if is_paused { format!("it is {on}") } else { format!("it waits on {on}") };
             self.link(depth, subject.clone(), on.name(), text, since, task_advice(state, &on, task));
             if let Some(paused) = &task.paused_by {
-                let text = with_detail(format!("{} has paused it", paused.by.0), paused.reason.as_ref());
+                let text = with_reason(format!("{} has paused it", paused.by.0), paused.reason.as_deref());
                 self.link(depth + 1, subject.clone(), "paused_by", text, paused.at, task_advice(state, &on, task));
             }
             if task.pause_causes.contains(&PauseCause::StarterRemoved) {

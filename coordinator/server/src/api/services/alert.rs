@@ -1,6 +1,6 @@
 //! `AlertService`.
 
-use rollcall_ident::Millis;
+use rollcall_ident::{Millis, mask_secrets};
 use rollcall_proto::v1;
 use rollcall_proto::v1::alert_service_server::AlertService;
 use rollcall_rollout::{
@@ -153,8 +153,8 @@ fn describe(alerting: &Alerting) -> v1::GetAlertmanagerResponse {
             heartbeat: Some(alerting.heartbeat.clone()),
         }),
         silence_problem: alerting.silence_failure.as_ref().map(|(_, problem)| problem.clone()).unwrap_or_default(),
-        silences: silences().map(|(_, silence)| silence.comment.clone()).collect(),
-        expired_silences: expired.map(|(_, silence)| silence.comment.clone()).collect(),
+        silences: silences().map(|(_, silence)| mask_secrets(&silence.comment)).collect(),
+        expired_silences: expired.map(|(_, silence)| mask_secrets(&silence.comment)).collect(),
         groups: groups.collect(),
     }
 }

@@ -1,6 +1,6 @@
 //! The alerts that hold work, and the silences of the turns.
 
-use rollcall_ident::{NodeId, RolloutId};
+use rollcall_ident::{NodeId, RolloutId, mask_secrets};
 use rollcall_proto::v1;
 use rollcall_rollout::{Group, Silence, SilenceStage, alerts_ahead};
 
@@ -46,7 +46,7 @@ impl Context<'_> {
         let first_silences = silences.iter().take(SILENCES).map(|&(turn @ (node, _), silence)| v1::TurnSilence {
             node: state.nodes().get(node).map_or_else(|| node.to_string(), |node| node.name.to_string()),
             rollout_id: silence.rollout.map(|id| id.to_string()).unwrap_or_default(),
-            comment: silence.comment.clone(),
+            comment: mask_secrets(&silence.comment),
             grace_left_ms: match silence.stage {
                 SilenceStage::Grace(end) => Some(end.0.saturating_sub(self.now.0)),
                 SilenceStage::Awaited | SilenceStage::Held | SilenceStage::Ended | SilenceStage::Lifted(_) => None,

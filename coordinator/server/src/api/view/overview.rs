@@ -135,7 +135,7 @@ fn restrictions(state: &State) -> impl Iterator<Item = v1::Restriction> {
         kind: kind.to_owned(),
         subject,
         by: by.0.clone(),
-        reason: reason.unwrap_or_default(),
+        reason: convert::masked_reason(reason.as_deref()),
     };
     let freezes = state.freezes().values().map(move |freeze| {
         let groups: Vec<&str> = freeze.groups.iter().map(|group| group.as_str()).collect();

@@ -121,7 +121,7 @@ impl Context<'_> {
             verb: verb.to_owned(),
             node: String::new(),
             by: by.0.clone(),
-            reason: reason.clone().unwrap_or_default(),
+            reason: convert::masked_reason(reason.as_deref()),
             at: at.map(convert::moment),
         };
         let mut all = vec![decision("start", &rollout.started_by, &rollout.reason, Some(rollout.started_at))];

@@ -74,7 +74,7 @@ pub use preview::preview;
 pub use quarantine::{quarantined, suspects};
 pub use rollback::rollback_preview;
 pub use rollout::{reason as wait_reason, rollout_head, rollout_notes, rollout_or_task, step, unchanged_nodes};
-pub use secrets::{readable_run, reveal_command, reveal_config, reveal_job};
+pub use secrets::{masked_reason, readable_run, reveal_command, reveal_config, reveal_job};
 pub use started::{started_rollout, started_task};
 pub use status::{
     compacted, for_people, not_changed, not_exported, not_found, not_initialized, not_proposed, not_read, problem,

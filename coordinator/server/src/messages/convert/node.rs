@@ -8,7 +8,7 @@ use rollcall_rollout::{
 
 use super::facts::member_facts;
 use super::updates::{last_patch, pending};
-use super::{moment, timestamp};
+use super::{masked_reason, moment, timestamp};
 
 /// A node.
 pub fn node(state: &State, node: &Node) -> v1::Node {
@@ -69,7 +69,7 @@ fn hold(hold: &Hold) -> v1::Hold {
     let Hold { by, at, reason, until } = hold;
     v1::Hold {
         by: by.0.clone(),
-        reason: reason.clone().unwrap_or_default(),
+        reason: masked_reason(reason.as_deref()),
         since: Some(moment(*at)),
         until: until.map(timestamp),
     }
@@ -79,7 +79,7 @@ fn out(out: &Out) -> v1::Out {
     let Out { by, at, reason, until, waives_majority } = out;
     v1::Out {
         by: by.0.clone(),
-        reason: reason.clone().unwrap_or_default(),
+        reason: masked_reason(reason.as_deref()),
         since: Some(moment(*at)),
         until: until.map(timestamp),
         majority_waived: *waives_majority,
@@ -98,7 +98,7 @@ fn health_override(word: &HealthOverride) -> v1::HealthOverride {
     v1::HealthOverride {
         health: if *is_healthy { "healthy" } else { "unhealthy" }.to_owned(),
         by: by.0.clone(),
-        reason: reason.clone().unwrap_or_default(),
+        reason: masked_reason(reason.as_deref()),
         since: Some(moment(*at)),
     }
 }

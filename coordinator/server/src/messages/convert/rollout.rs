@@ -1,6 +1,6 @@
 //! Rollouts and their steps.
 
-use rollcall_ident::{ClusterTime, RolloutId, mask_secrets};
+use rollcall_ident::{ClusterTime, RolloutId};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     AlarmKey, Phase, Presence, Rollout, RolloutOf, RolloutStatus, Source, State, Step, StepFailure, StepTimings,
@@ -9,7 +9,7 @@ use rollcall_rollout::{
 
 use super::node::phase;
 use super::preview::note;
-use super::{member, moment, task, timestamp};
+use super::{masked_reason, member, moment, task, timestamp};
 
 /// Converts the rollout or the task with this id.
 pub fn rollout_or_task(state: &State, id: RolloutId, now: ClusterTime) -> Option<v1::Rollout> {
@@ -66,13 +66,13 @@ pub(super) fn any_head(state: &State, rollout: &Rollout<impl RolloutOf>) -> v1::
             Source::Delay => "finalize_after".to_owned(),
         },
         started_by: rollout.started_by.0.clone(),
-        reason: rollout.reason.as_deref().map(mask_secrets).unwrap_or_default(),
+        reason: masked_reason(rollout.reason.as_deref()),
         started_at: Some(moment(rollout.started_at)),
         ended_at: rollout.ended.as_ref().map(|ended| moment(ended.at)),
         waiting_on: waiting_of(state, rollout),
         modified_revision: rollout.modified_revision.0,
         approved_by: rollout.approved_by.as_ref().map(|actor| actor.0.clone()).unwrap_or_default(),
-        going_back_why: back.map(|back| back.why.to_string()).unwrap_or_default(),
+        going_back_why: back.map(|back| back.why.masked().to_string()).unwrap_or_default(),
         going_back_since: back.map(|back| moment(back.at)),
         batch: rollout.batch.number,
         one_way: rollout.is_one_way,
@@ -80,10 +80,10 @@ pub(super) fn any_head(state: &State, rollout: &Rollout<impl RolloutOf>) -> v1::
         resumes_at: alarm(AlarmKey::ResumeRollout(rollout.id)),
         pauses_at: alarm(AlarmKey::PauseRollout(rollout.id)),
         paused_by: pause.map(|pause| pause.by.0.clone()).unwrap_or_default(),
-        pause_reason: pause.and_then(|pause| pause.reason.clone()).unwrap_or_default(),
+        pause_reason: masked_reason(pause.and_then(|pause| pause.reason.as_deref())),
         paused_for: rollout.pause_origins_in_words(),
         paused_at: pause.map(|pause| moment(pause.at)),
-        ended_why: rollout.ended.as_ref().map(|ended| ended.why.to_string()).unwrap_or_default(),
+        ended_why: rollout.ended.as_ref().map(|ended| ended.why.masked().to_string()).unwrap_or_default(),
         ended_by: rollout.end_request.as_ref().map(|request| request.by.0.clone()).unwrap_or_default(),
         awaited_approvals: rollout.awaited_groups.iter().map(ToString::to_string).collect(),
         ..v1::Rollout::default()

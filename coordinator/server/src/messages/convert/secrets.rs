@@ -1,4 +1,4 @@
-//! Masks the secrets of configurations and scripts, and puts them back for a caller with the right.
+//! Masks the secrets of configurations, scripts and reasons, and puts them back for a caller with the right.
 //!
 //! # Invariants
 //! - Every conversion masks. An answer has a secret only if its service calls a `reveal` function.
@@ -49,6 +49,11 @@ pub fn reveal_job(shown: &mut v1::Rollout, job: &Job) {
     for note in shown.notes.iter_mut().filter(|note| note.kind == "command") {
         note.text = job.whole_description();
     }
+}
+
+/// A person's reason, or nothing. Version 0.7 has stored it with its secrets, and no caller gets those back.
+pub fn masked_reason(reason: Option<&str>) -> String {
+    reason.map(mask_secrets).unwrap_or_default()
 }
 
 /// A script without a secret keeps its bytes, even if they are not UTF-8.

@@ -4,8 +4,8 @@ use rollcall_ident::{Days, Millis, ParseError, StartTime, WallTime};
 use rollcall_proto::v1;
 use rollcall_rollout::{Closed, Freeze, Group, State, Window, openness};
 
-use super::FieldError;
 use super::moment::timestamp;
+use super::{FieldError, masked_reason};
 
 /// BOUND: the entries of `days`. A month has no more.
 const MAX_DAYS: usize = 31;
@@ -91,7 +91,7 @@ pub fn freeze(freeze: &Freeze) -> v1::Freeze {
         from: Some(timestamp(freeze.from)),
         until: freeze.until.map(timestamp),
         by: freeze.by.0.clone(),
-        reason: freeze.reason.clone().unwrap_or_default(),
+        reason: masked_reason(freeze.reason.as_deref()),
     }
 }
 

@@ -9,7 +9,7 @@ use bincode::de::Decoder;
 use bincode::enc::Encoder;
 use bincode::error::{DecodeError, EncodeError};
 use bincode::{Decode, Encode};
-use rollcall_ident::WallTime;
+use rollcall_ident::{WallTime, mask_secrets};
 
 pub use cause::Cause;
 
@@ -30,6 +30,18 @@ impl Reason {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// The reason without the secrets in a person's words, which version 0.7 has stored whole.
+    #[must_use]
+    pub fn masked(&self) -> Self {
+        let mut masked = self.clone();
+        for cause in &mut masked.0 {
+            if let Cause::Text { text } = cause {
+                *text = mask_secrets(text);
+            }
+        }
+        masked
     }
 
     fn as_plain_text(&self) -> Option<&str> {

@@ -2,10 +2,21 @@
 
 use std::fmt;
 
-use rollcall_ident::PeerId;
+use rollcall_ident::{PeerId, mask_secrets};
 
 use super::{WaitingOn, failure_of};
 use crate::model::policy::in_words;
+
+/// Masks a person's reason, because version 0.7 has stored it whole.
+///
+/// DETERMINISM: the rules for secrets may change, so `apply` stores the alternate form, which masks nothing.
+fn write_reason(f: &mut fmt::Formatter<'_>, reason: Option<&str>) -> fmt::Result {
+    match reason {
+        None => Ok(()),
+        Some(reason) if f.alternate() => write!(f, ": {reason}"),
+        Some(reason) => write!(f, ": {}", mask_secrets(reason)),
+    }
+}
 
 impl fmt::Display for WaitingOn {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -42,12 +53,12 @@ impl fmt::Display for WaitingOn {
                     Some(until) => write!(f, " until {}", in_words(*until))?,
                     None => f.write_str(" until it is lifted")?,
                 }
-                reason.iter().try_for_each(|reason| write!(f, ": {reason}"))
+                write_reason(f, reason.as_deref())
             }
             Self::Quarantined { release } => write!(f, "the quarantine of {release}"),
             Self::NodeHeld { node, by, reason } => {
                 write!(f, "{node}, which {by} holds")?;
-                reason.iter().try_for_each(|reason| write!(f, ": {reason}"))
+                write_reason(f, reason.as_deref())
             }
             Self::Prefetching { nodes } => write!(f, "{nodes} fetching the release"),
             Self::Downloading { nodes, node, progress } => {
@@ -160,11 +171,12 @@ impl fmt::Display for WaitingOn {
             Self::MembersBehind { nodes } => {
                 write!(f, "{nodes}, which must be healthy on the target, and neither held nor out")
             }
-            Self::Alerts(wait) => wait.fmt(f),
-            Self::Patch(wait) => wait.fmt(f),
+            Self::Alerts(wait) => write!(f, "{wait}"),
+            Self::Patch(wait) => write!(f, "{wait}"),
             Self::Nothing => f.write_str("nothing"),
             Self::MachineNeeded { node, group, on } => {
-                write!(f, "{group}, which can't spare its member on the machine of {node}: {on}")
+                write!(f, "{group}, which can't spare its member on the machine of {node}: ")?;
+                on.fmt(f)
             }
         }
     }
