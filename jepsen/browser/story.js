@@ -47,7 +47,7 @@ await hasStatus(ann, "paused");
 assert.equal(await ann.locator("pre").innerText(), `migrating\n${markup}</pre> disk full`);
 await sees(ann.locator(".units"), markup);
 await sees(ann.locator("table"), hostile);
-assert.deepEqual(await buttons(ann), ["Retry", "Roll back", `Skip node-2 in ${bad}`, "Stop"]);
+assert.deepEqual(await buttons(ann), ["Roll back", "Retry", `Skip node-2 in ${bad}`, "Stop"]);
 
 // A viewer has no buttons, and the peers refuse what the viewer posts.
 await sees(vic.locator(".needs"), "is paused");

@@ -39,7 +39,9 @@ pub use derived::doctor::{
     Finding, LastingErrors, REFUSED_AGENT_RETRY, STATE_CHECKS, Severity, copy_advice, diagnose, few, heartbeat_warning,
 };
 pub use derived::downgrades::{CatchUp, catch_up_from, downgrade_warnings};
-pub use derived::explain::{Explanation, explain, step_waits_on, task_step_waits_on, task_steps_in_order, turns};
+pub use derived::explain::{
+    Explanation, explain, is_rollback_best, step_waits_on, task_step_waits_on, task_steps_in_order, turns,
+};
 pub use derived::letter::{Letter, MAX_SUBJECT_CHARS};
 pub use derived::message::Message;
 pub use derived::orders::{

@@ -38,7 +38,7 @@ fn each_action_appears_when_it_is_possible_and_does_what_its_command_does() {
     ann.act(GROUP, "resume");
     ann.act(GROUP, "promote");
     cluster.until_status(&id, "paused");
-    assert_eq!(ann.actions(GROUP), ["retry", "rollback", "skip", "stop"]);
+    assert_eq!(ann.actions(GROUP), ["rollback", "retry", "skip", "stop"]);
     ann.act("node?name=node-2", "retry");
     cluster.until_status(&id, "paused");
     ann.act(GROUP, "skip");

@@ -69,13 +69,19 @@ pub(super) fn retry_advice<'a>(
     AdviceList::from(log).or(retry)
 }
 
-/// The rollback, if the rollout is paused and has harmed a member. It is safer than another try.
-pub(super) fn way_back(state: &State, rollout: &Rollout) -> Option<Advice> {
+/// Whether the rollout is paused and has harmed a member. Its rollback is then safer than another try.
+#[must_use]
+pub fn is_rollback_best(state: &State, rollout: &Rollout) -> bool {
     let is_changed = |node| rollout.steps.get(node).is_some_and(|step| step.is_disturbed);
     let has_harmed = rollout.failed.keys().any(is_changed) || !bad_members(state, rollout.id).is_empty();
-    let applies = has_harmed && rollout.status == RolloutStatus::Paused && !rollout.kind.is_restart();
+    has_harmed && rollout.status == RolloutStatus::Paused && !rollout.kind.is_restart()
+}
+
+/// The rollback, if it is the best advice.
+pub(super) fn way_back(state: &State, rollout: &Rollout) -> Option<Advice> {
     let remark = if is_database_group(state, &state.groups[&rollout.group]) { ", which restores no data" } else { "" };
-    applies.then(|| Advice::run(Action::abort(state, rollout)).when("to undo the update,").remark(remark))
+    is_rollback_best(state, rollout)
+        .then(|| Advice::run(Action::abort(state, rollout)).when("to undo the update,").remark(remark))
 }
 
 /// A plain `retry` would meet the same risk. Only the failure's text has the risk's name.

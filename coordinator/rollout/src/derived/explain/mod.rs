@@ -26,6 +26,7 @@ use std::fmt::Display;
 
 pub(crate) use access::allow_operators;
 use advice::AVOID_KILLS;
+pub use advice::is_rollback_best;
 pub(crate) use advice::{adoption_advice, advice_on, confirmation_advice, drift_advice, release};
 pub(crate) use alerts::{alert_advice, connection_advice};
 pub(crate) use concerns::{down_advice, outage_advice};

@@ -8,6 +8,7 @@ use rollcall_ident::{NodeId, NodeName, RolloutId};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     Command, Group, Node, Phase, Proof, Proposal, Rollout, RolloutOf, RolloutStatus, RolloutVerb, State, Task,
+    is_rollback_best,
 };
 
 use crate::api::calls::Caller;
@@ -49,17 +50,20 @@ impl Offers {
 
     /// The actions on a rollout, the most likely first.
     pub fn of_rollout(&self, state: &State, rollout: &Rollout) -> Vec<v1::Action> {
-        let awaits_approval = rollout.awaits_own_approval();
+        // Without anything to roll back, `abort` only stops.
+        let can_abort = !rollout.awaits_own_approval() && !rollout.kind.is_restart();
+        let is_abort_first = is_rollback_best(state, rollout);
         let verbs = [
+            (can_abort && is_abort_first).then_some(RolloutVerb::Abort),
             Some(RolloutVerb::Approve),
             Some(RolloutVerb::Deny),
             Some(RolloutVerb::Resume { until: None }),
             Some(RolloutVerb::Promote { full: false }),
             Some(RolloutVerb::Promote { full: true }),
             Some(RolloutVerb::Next),
-            // Without a failed step, `retry` only resumes. Without anything to roll back, `abort` only stops.
+            // Without a failed step, `retry` only resumes.
             (!rollout.failed.is_empty()).then_some(RolloutVerb::Retry { node: None }),
-            (!awaits_approval && !rollout.kind.is_restart()).then_some(RolloutVerb::Abort),
+            (can_abort && !is_abort_first).then_some(RolloutVerb::Abort),
         ];
         let skips = in_the_way(state, rollout).into_iter().map(|node| RolloutVerb::Skip { node });
         let verbs = verbs.into_iter().flatten().chain(skips).chain([RolloutVerb::Stop]);
