@@ -89,7 +89,7 @@ impl Changelog {
     /// The newest line that `earlier` lacks. A first fix may have been incomplete, so a further mention counts too. One by
     /// upstream does not: it names the fix that the distribution has backported.
     ///
-    /// It compares lines, because distributions cut off old entries, and a package's version need not be that of its source.
+    /// It compares lines, because distributions cut off old entries, and a package's version need not be that of its source package.
     pub fn news_since(&self, earlier: &Self) -> Option<&str> {
         let counted = self.mentions.iter().filter(|mention| !mention.is_upstream || earlier.mentions.is_empty());
         let mut lines = counted.map(|mention| mention.line.as_str());

@@ -22,7 +22,7 @@ use crate::updates::{Asker, NewerRelease, Updates};
 pub struct Package {
     pub version: String,
     pub architecture: String,
-    /// Packages that were built together have the same source.
+    /// Packages that were built together have the same source package.
     pub source: String,
     /// False after a failed or interrupted installation.
     pub is_complete: bool,
@@ -290,7 +290,7 @@ impl Installed {
         change.new_pin().map_or_else(|| !self.0.contains_key(&change.name), |pin| self.has(&pin))
     }
 
-    /// The other installed packages from the source of `name`, such as redis-tools.
+    /// The other installed packages from the source package of `name`, such as redis-tools.
     pub fn siblings_of<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a String> {
         let source = self.0.get(name).map(|package| &package.source);
         let same_source = self.0.iter().filter(move |(_, package)| Some(&package.source) == source);

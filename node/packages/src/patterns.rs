@@ -6,7 +6,7 @@ use crate::patch::without_architecture;
 #[derive(Debug, Default)]
 pub(crate) struct Patterns(Vec<glob::Pattern>);
 
-/// Matches a package by its own name or that of its source, in any case.
+/// Matches a package by its own name or that of its source package, in any case.
 #[derive(Debug, Default)]
 pub(crate) struct PackagePatterns(Patterns);
 

@@ -80,7 +80,7 @@ pub struct Plan {
     pub occasion: Requester,
     /// The wanted packages, under the names that they have on this machine.
     pub pins: Vec<Pin>,
-    /// The pins and the installed packages from the same sources first.
+    /// The pins and the installed packages from the same source packages first.
     pub changes: Vec<Change>,
     /// It takes back what the same rollout has installed, and the machine did not have the pinned versions before that.
     pub restores_other_versions: bool,
@@ -95,7 +95,7 @@ pub struct Plan {
     pub held: Vec<String>,
     /// Why the changes could not be taken back. Known after the download.
     pub no_way_back: Option<String>,
-    /// The downloaded files of the pins and of the packages from the same sources.
+    /// The downloaded files of the pins and of the packages from the same source packages.
     pub own_files: Vec<PathBuf>,
     /// Present if a script stops a unit past the stand-in for `systemctl`: the running units that such scripts name.
     /// Known after the download.

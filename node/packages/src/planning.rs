@@ -134,7 +134,7 @@ impl Planner<'_> {
         outcome
     }
 
-    /// The pins, and the same version of each installed package from the same source.
+    /// The pins, and the same version of each installed package from the same source package.
     fn with_siblings(&self, pins: &[Pin], source_problems: &[String]) -> Result<Request> {
         let siblings = pins.iter().flat_map(|pin| {
             self.installed.siblings_of(&pin.name).map(|name| Pin::new(name, &pin.version)).collect::<Vec<_>>()

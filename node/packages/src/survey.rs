@@ -159,7 +159,7 @@ fn unit_holders(manager: &dyn Manager, package: &String, unit: Option<&String>) 
     files.filter(|file| !file.is_empty()).filter_map(|file| manager.owner_of(file).transpose()).take(1).collect()
 }
 
-/// Another package from the same source may hold the unit, as Debian's nginx-common does.
+/// Another package from the same source package may hold the unit, as Debian's nginx-common does.
 fn shipped_units(manager: &dyn Manager, package: &String, installed: &Installed) -> Result<Vec<String>> {
     let own = systemd::units_in(&manager.files_of(std::slice::from_ref(package))?);
     if !own.is_empty() {

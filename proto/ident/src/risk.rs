@@ -27,8 +27,8 @@ pub enum Risk {
     /// A database without a group replicates, keeps nothing on disk, or can't be asked. Its updates, its restart and the reboot
     /// wait. Adopting it ends the risk.
     UnguardedDatabase,
-    /// The next boot would wait for a person. `fstab` names a missing local source without `nofail` or `noauto`, or the root
-    /// is encrypted without a key file, a key script or a token. The reboot waits.
+    /// The next boot would wait for a person. `fstab` names a missing local device or file without `nofail` or `noauto`,
+    /// or the root is encrypted without a key file, a key script or a token. The reboot waits.
     BlockedBoot,
 }
 

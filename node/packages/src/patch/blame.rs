@@ -10,7 +10,7 @@ use crate::plan::Change;
 const PASSED_RPM_SCRIPTS: [&str; 7] =
     ["postun", "POSTUN", "post-uninstall", "trigger", "TRIGGER", "filetrigger", "transfiletrigger"];
 
-/// The changed packages from the sources of the failed scripts. One that only waits for such a package is not among them.
+/// The changed packages from the source packages of the failed scripts. One that only waits for such a package is not among them.
 pub(super) fn blamed_in(log: &str, changes: &[Change], installed: &Installed) -> BTreeSet<String> {
     let subjects: Vec<&str> =
         log.lines().filter_map(subject_of_failure).chain(subjects_of_file_conflicts(log)).collect();
@@ -18,7 +18,7 @@ pub(super) fn blamed_in(log: &str, changes: &[Change], installed: &Installed) ->
     with_sources(changes.iter().filter(has_failed).map(|change| &change.name), changes, installed)
 }
 
-/// The changed packages from the sources of these.
+/// The changed packages from the source packages of these.
 pub(super) fn with_sources<'a>(
     names: impl Iterator<Item = &'a String>,
     changes: &[Change],

@@ -101,7 +101,7 @@ pub enum UpdateStatus {
 }
 
 impl Pending {
-    /// The packages that a shell pattern matches by their own name or that of their source, in any case.
+    /// The packages that a shell pattern matches by their own name or that of their source package, in any case.
     ///
     /// # Errors
     /// It is no pattern.

@@ -121,7 +121,7 @@ impl Transactions {
     }
 }
 
-/// The packages that a person has named, with those from the same sources. No pattern names all.
+/// The packages that a person has named, with those from the same source packages. No pattern names all.
 fn named_by(patterns: &[String], choice: &Choice<'_>) -> Result<BTreeSet<String>> {
     if patterns.is_empty() {
         return Ok(choice.all());

@@ -16,9 +16,9 @@ pub struct PatchWish {
     pub packages: Vec<String>,
     /// Shell patterns of the packages to leave alone.
     pub exclude: Vec<String>,
-    /// The packages that are left to `upgrade`, with those from the same sources.
+    /// The packages that are left to `upgrade`, with those from the same source packages.
     pub adopted: Vec<Adopted>,
-    /// The packages that wait for a risk to end, with those from the same sources.
+    /// The packages that wait for a risk to end, with those from the same source packages.
     pub put_off: Vec<String>,
     /// The only versions to which installed packages may move. Without a list, each takes its newest version.
     pub versions: Option<Vec<Pin>>,
@@ -55,7 +55,7 @@ pub struct PatchWish {
 pub struct RollbackWish {
     /// The patch.
     pub patch: String,
-    /// Shell patterns of its packages or their sources. None stands for all.
+    /// Shell patterns of its packages or their source packages. None stands for all.
     pub packages: Vec<String>,
     /// A schedule asks. It keeps databases, other series and the services that run.
     pub is_automatic: bool,

@@ -39,7 +39,7 @@ pub(crate) struct Choice<'a> {
     pub solve: &'a dyn Fn(&Request) -> Result<Vec<Change>>,
 }
 
-/// The changes that take each source back.
+/// The changes that take each source package back.
 type Sources<'a> = BTreeMap<&'a str, Vec<Change>>;
 
 impl<'a> Choice<'a> {
@@ -56,7 +56,7 @@ impl<'a> Choice<'a> {
         siblings.map(|change| change.name.clone()).collect()
     }
 
-    /// What a schedule takes back: the failed script's source, or what the broken services use, or else all.
+    /// What a schedule takes back: the failed script's source package, or what the broken services use, or else all.
     pub fn by_evidence(&self, breakage: &Breakage, follows_evidence: bool) -> Result<BTreeSet<String>> {
         let blamed = || self.kept.changes.iter().filter(|change| self.kept.blamed.contains(&change.name));
         let mut obstacles = blamed().filter_map(|change| Some((change, self.obstacle_to(change)?)));
@@ -165,7 +165,7 @@ impl<'a> Choice<'a> {
         changes
     }
 
-    /// Why exactly these sources can't go back.
+    /// Why exactly these source packages can't go back.
     fn refusal(&self, sources: &Sources<'_>, taken: &[&str]) -> Result<Option<String>> {
         let request = Request::default().with(&self.changes_of(sources, taken));
         if request == Request::default() {

@@ -29,7 +29,7 @@ const NEVER_GOES_BACK: [(&str, &str); 9] = [
 pub(crate) struct OneWay<'a> {
     installed: &'a Installed,
     rows: Vec<(&'static str, Patterns)>,
-    /// The sources of the installed packages that the table names.
+    /// The source packages of the installed packages that the table names.
     sources: BTreeMap<&'a str, &'static str>,
 }
 

@@ -47,7 +47,7 @@ pub(crate) struct KeptInstallation {
     pub usage: Usage,
     /// The units that it has left running on replaced files.
     pub unrestarted_units: Vec<String>,
-    /// The packages from the sources whose scripts have failed its last run.
+    /// The packages from the source packages whose scripts have failed its last run.
     pub blamed: BTreeSet<String>,
     /// FORMAT: only a patch of 0.7 has any, in place of a record of its files.
     pub config_changes: Vec<ConfigChange>,
@@ -228,7 +228,7 @@ impl Folders {
         kept.of(rollout).map(|patch| patch.usage.packages_behind(&breakage)).unwrap_or_default()
     }
 
-    /// The packages from the sources whose scripts have failed the last installation of this patch.
+    /// The packages from the source packages whose scripts have failed the last installation of this patch.
     #[must_use]
     pub fn blamed_packages(&self, rollout: &str) -> Vec<String> {
         let kept = KeptInstallations::load_or_empty(&self.records);

@@ -25,7 +25,7 @@ const UNLOCKERS: [&str; 2] = ["clevis", "mandos-keygen"];
 /// Why the next boot would wait for a person.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BootObstacle {
-    /// `fstab` requires a source that does not exist.
+    /// `fstab` requires a device or file that does not exist.
     MissingSource {
         /// As `fstab` names it.
         source: String,

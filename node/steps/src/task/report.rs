@@ -94,7 +94,7 @@ pub struct TaskFailure {
     pub output: String,
     /// That of a run's command.
     pub exit_code: Option<i32>,
-    /// The changed packages from the sources whose scripts have failed. The journal does not store them.
+    /// The changed packages from the source packages whose scripts have failed. The journal does not store them.
     pub blamed_packages: Warnings,
 }
 

@@ -17,7 +17,7 @@ use crate::remote::app::App;
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Options for a patch")]
 pub struct PatchRollbackArgs {
-    /// Only these packages, with the others of their sources and those that need them, like 'libssl*'; repeat it for more
+    /// Only these packages, with the others of their source packages and those that need them, like 'libssl*'; repeat it for more
     #[arg(long, value_name = "PATTERN", value_delimiter = ',', value_parser = crate::commands::access::pattern)]
     package: Vec<String>,
     #[command(flatten)]

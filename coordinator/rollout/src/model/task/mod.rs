@@ -202,7 +202,7 @@ pub struct MachineStep {
     pub(crate) passed_over_for: Option<WaitingOn>,
     /// Since feature level 10, as are the fields below.
     pub(crate) repair: Option<MachineRepair>,
-    /// The packages from the sources whose scripts have failed its last installation.
+    /// The packages from the source packages whose scripts have failed its last installation.
     pub(crate) blamed: Vec<String>,
     /// The suspect packages that the machine lacked in that version at its last check.
     pub(crate) missing: Vec<String>,

@@ -53,7 +53,7 @@ pub enum TaskProgress {
     NeedsTurn(Arc<PatchPlan>),
     /// What the job waits for on its machine. It is empty when that wait has ended. Since feature level 9.
     Waits(String),
-    /// The installation has failed in the scripts of these packages' sources. Since feature level 10.
+    /// The installation has failed in a script from the source packages of these. Since feature level 10.
     ScriptFailed(TaskFailure, Vec<String>),
     /// The job has ordered a reboot that tries a new kernel, with this deadline for the network. Since feature level 11.
     TriesKernel(Millis),

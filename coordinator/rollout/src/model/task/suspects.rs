@@ -99,7 +99,7 @@ record! { Suspects {
 }}
 
 impl Suspects {
-    /// Whether it has this version. The same version of another platform has the same source, so it counts too.
+    /// Whether it has this version. The same version of another platform has the same source package, so it counts too.
     #[must_use]
     pub fn contains(&self, name: &str, version: &str) -> bool {
         self.entries_of(name, version).next().is_some()

@@ -156,7 +156,7 @@ pub(crate) fn versions_received(task: &Task, node: &Node) -> Vec<PatchedVersion>
     }
 }
 
-/// Those of them that count against a broken machine. A failed script names its own source, and a kernel that does
+/// Those of them that count against a broken machine. A failed script names its own source package, and a kernel that does
 /// not run breaks nothing.
 pub(crate) fn versions_under_suspicion(task: &Task, node: &Node) -> Vec<PatchedVersion> {
     let mut received = versions_received(task, node);
