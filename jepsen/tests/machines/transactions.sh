@@ -192,9 +192,14 @@ broken_neighbour_stops_the_rollout() {
 
 # `twin` needs the library that `third` has broken the client with. The library goes back with the second of them.
 same_library_reaches_no_second_machine() {
+    local failed_upgrade
+    failed_upgrade=$(last_rollout)
     # A slow check can end after the deadline that has failed the step.
     eventually expect "*client.default is critical*" rollcall explain m1
     answers 0 "" upgrade twin --yes --no-watch
+    eventually expect "*suspect versions of $failed_upgrade*" eval "rollcall explain twin.default | tr -s ' \n' ' '"
+    # Without that guard, the client's budget still keeps the library from m2.
+    rollcall quarantine remove "$failed_upgrade"
     eventually expect "*client.default, which can't spare*" eval "rollcall explain twin.default | tr -s ' \n' ' '"
     expect_running m1 twin 2
     expect_package m2 libapi 1
