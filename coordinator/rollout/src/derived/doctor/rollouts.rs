@@ -85,8 +85,10 @@ pub(super) fn rollout_paused(context: &Context<'_>, found: &mut Findings) {
 pub(super) fn target_quarantined(context: &Context<'_>, found: &mut Findings) {
     for (group, rollout) in context.groups() {
         let Some((target, quarantine)) = quarantine_of_target(context.state, group) else { continue };
-        let text =
-            format!("its target {target} is in quarantine: {}; no step to it begins", quarantine.reason.masked());
+        let text = format!(
+            "its target {target} is in quarantine: {}; no step to it begins",
+            quarantine.reason.without_secrets()
+        );
         let advice = match rollout {
             Some(rollout) => {
                 Advice::run(Action::abort(context.state, rollout)).or(good_release(group)).accepted_by(context.state)

@@ -227,7 +227,7 @@ impl Chain<'_> {
                 let last = last.and_then(|last| Some((last, last.ended.as_ref()?)));
                 let how = last.map_or_else(
                     || "did not finish".to_owned(),
-                    |(_, ended)| format!("has ended: {}", ended.why.masked()),
+                    |(_, ended)| format!("has ended: {}", ended.why.without_secrets()),
                 );
                 let last_target = last.map_or(target, |(last, _)| &last.target);
                 let text = format!("its last rollout, to {last_target}, {how}; no rollout starts automatically");
@@ -261,7 +261,7 @@ impl Chain<'_> {
             let text = format!(
                 "it has ended, {}: {}",
                 remains::status_with(rollout.status, rollout.left_count()),
-                ended.why.masked()
+                ended.why.without_secrets()
             );
             let by = Advice::new("start a new rollout to change the group", Action::None);
             self.link(depth, subject, "ended", text, ended.at, by);
@@ -275,7 +275,7 @@ impl Chain<'_> {
             };
             self.link(depth, subject.clone(), on.name(), text, since, advice_on(self.state, &on, rollout));
             if let Some(back) = &rollout.going_back {
-                let text = format!("it is rolling back: {}", back.why.masked());
+                let text = format!("it is rolling back: {}", back.why.without_secrets());
                 let by = Advice::wait("wait until every updated member is rolled back");
                 self.link(depth + 1, subject, "going_back", text, back.at, by);
             }

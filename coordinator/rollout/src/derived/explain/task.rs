@@ -263,7 +263,7 @@ impl Chain<'_> {
     pub(super) fn task(&mut self, task: &Task, depth: u32) {
         let (state, subject) = (self.state, format!("rollout {}", task.id));
         if let Some(ended) = &task.ended {
-            let text = format!("it has ended, {}: {}", shown_status(task), ended.why.masked());
+            let text = format!("it has ended, {}: {}", shown_status(task), ended.why.without_secrets());
             let advice = if task.machines.left_count == 0 {
                 Advice::none()
             } else {

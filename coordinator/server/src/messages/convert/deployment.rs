@@ -89,6 +89,6 @@ fn deployment(
 
 fn ending_of(rollout: &Rollout) -> String {
     let status = rollout.status.to_string().replace('_', " ");
-    let why = rollout.ended.as_ref().map(|ended| format!(" ({})", ended.why.masked())).unwrap_or_default();
+    let why = rollout.ended.as_ref().map(|ended| format!(" ({})", ended.why.without_secrets())).unwrap_or_default();
     format!("{} ended as {status}{why}", rollout.id)
 }

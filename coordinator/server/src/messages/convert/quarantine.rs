@@ -12,7 +12,7 @@ pub fn quarantined(release: &ReleaseIdent, quarantine: &Quarantine) -> v1::Quara
     v1::QuarantinedRelease {
         ident: release.to_string(),
         by: by.0.clone(),
-        reason: reason.masked().to_string(),
+        reason: reason.without_secrets().to_string(),
         since: Some(moment(*at)),
         modified_revision: modified_revision.0,
         groups: groups.0.iter().map(ToString::to_string).collect(),

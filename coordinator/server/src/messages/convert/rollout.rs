@@ -72,7 +72,7 @@ pub(super) fn any_head(state: &State, rollout: &Rollout<impl RolloutOf>) -> v1::
         waiting_on: waiting_of(state, rollout),
         modified_revision: rollout.modified_revision.0,
         approved_by: rollout.approved_by.as_ref().map(|actor| actor.0.clone()).unwrap_or_default(),
-        going_back_why: back.map(|back| back.why.masked().to_string()).unwrap_or_default(),
+        going_back_why: back.map(|back| back.why.without_secrets().to_string()).unwrap_or_default(),
         going_back_since: back.map(|back| moment(back.at)),
         batch: rollout.batch.number,
         one_way: rollout.is_one_way,
@@ -83,7 +83,7 @@ pub(super) fn any_head(state: &State, rollout: &Rollout<impl RolloutOf>) -> v1::
         pause_reason: masked_reason(pause.and_then(|pause| pause.reason.as_deref())),
         paused_for: rollout.pause_origins_in_words(),
         paused_at: pause.map(|pause| moment(pause.at)),
-        ended_why: rollout.ended.as_ref().map(|ended| ended.why.masked().to_string()).unwrap_or_default(),
+        ended_why: rollout.ended.as_ref().map(|ended| ended.why.without_secrets().to_string()).unwrap_or_default(),
         ended_by: rollout.end_request.as_ref().map(|request| request.by.0.clone()).unwrap_or_default(),
         awaited_approvals: rollout.awaited_groups.iter().map(ToString::to_string).collect(),
         ..v1::Rollout::default()

@@ -34,7 +34,7 @@ impl Reason {
 
     /// The reason without the secrets in a person's words, which version 0.7 has stored whole.
     #[must_use]
-    pub fn masked(&self) -> Self {
+    pub fn without_secrets(&self) -> Self {
         let mut masked = self.clone();
         for cause in &mut masked.0 {
             if let Cause::Text { text } = cause {

@@ -119,7 +119,7 @@ pub enum Rejection {
         target: ReleaseIdent,
     },
     /// The release is quarantined.
-    #[error("{release} is in quarantine: {}; `rollcall quarantine remove {release}` lets it be started again", .reason.masked())]
+    #[error("{release} is in quarantine: {}; `rollcall quarantine remove {release}` lets it be started again", .reason.without_secrets())]
     Quarantined {
         /// The release.
         release: ReleaseIdent,
