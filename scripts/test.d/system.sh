@@ -186,8 +186,11 @@ queue_script() {
     job "$suite" "$*" . env ROLLCALL_PROFILE="$PROFILE" "$@"
 }
 
+# Clippy would spend its time limit waiting for the builds of the tests. The suite `check` runs it after those.
 queue_lint() {
-    queue_script scripts/lint ${ROLLCALL_FULL:+--docs}
+    local option=${ROLLCALL_FULL:+--docs}
+    [ -n "$option" ] || [ -z "$(selected check)" ] || option=--no-build
+    queue_script scripts/lint ${option:+"$option"}
 }
 
 queue_fuzz() {
