@@ -34,7 +34,7 @@ check_mode() {
 }
 
 check_next_role() {
-    next_primary=${conf_primary:+$(print_line "$conf_primary" | tr -d "\"'" | grep -vixE 'no\s+one')}
+    next_primary=${conf_primary:+$(configured_primary)}
     if has_line role:master; then
         [ -z "$next_primary" ] ||
             add_obstacle other-role "it is a primary, but would start as a replica and drop its keys: remove replicaof from its file"

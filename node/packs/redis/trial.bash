@@ -115,9 +115,12 @@ crashed_primary() {
     expect_refusal cache restart_primary true
     expect '*would empty its replicas*' cat "$SITE/explained"
     expect inactive on m1 systemctl show --value -p ActiveState "$flavor-server"
-    client server 10.0.0.2 save
-    install -m 644 "$SITE/m2/var/lib/$flavor/dump.rdb" "$SITE/m1/var/lib/$flavor/dump.rdb"
-    on m1 systemctl start "$flavor-server"
+    # After this remedy, the agent starts the server by itself.
+    client server 10.0.0.2 replicaof no one
+    add_lines m1 'replicaof 10.0.0.2 6379'
+    EVENTUALLY_SECONDS=300 eventually expect '*master_link_status:up*' primary info replication
+    restore_file m1
+    eventually expect OK client server 10.0.0.2 failover to 10.0.0.1 6379
     eventually has_both_replicas
     expect_no_obstacle m1
     EVENTUALLY_SECONDS=300 eventually is_group_healthy
