@@ -14,14 +14,19 @@ export async function listen() {
     const headers = /** @type {Record<string, string>} */ (request.headers);
     const message = { id: headers["webhook-id"], headers, body: Buffer.concat(await request.toArray()).toString() };
     // A new leader may repeat the last message, and no other.
-    if (messages.at(-1)?.id !== message.id) messages.push(message);
+    const isNew = messages.at(-1)?.id !== message.id;
+    if (isNew) messages.push(message);
     response.end();
-    arrivals.emit("message");
+    if (isNew) arrivals.emit("message", message);
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
   return {
     url: `http://127.0.0.1:${port}/hook`,
+    /** @param {(message: Message) => void} listener */
+    onMessage(listener) {
+      arrivals.on("message", listener);
+    },
     /** @param {number} count */
     async atLeast(count) {
       while (messages.length < count) await once(arrivals, "message", { signal: AbortSignal.timeout(PATIENCE_MS) });

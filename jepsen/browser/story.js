@@ -25,7 +25,15 @@ const buttons = (page) => page.locator(".action summary").allInnerTexts();
 const hasStatus = (page, status) => sees(page.locator("h1"), status);
 
 const [signed, slack] = [await listen(), await listen()];
-const signingKey = await rollcall(["notify", "add", "pager"], env, signed.url);
+const verifier = new Webhook(await rollcall(["notify", "add", "pager"], env, signed.url));
+/** @typedef {{ type: string, data: Record<string, string> }} SignedEvent */
+/** @type {SignedEvent[]} */
+const events = [];
+// A signature is valid for only five minutes, and the story may take longer.
+signed.onMessage(({ body, headers }) => {
+  events.push(/** @type {SignedEvent} */ (verifier.verify(body, headers)));
+  assert.throws(() => verifier.verify(body.replace("rollcall.", "Rollcall."), headers), /signature/);
+});
 await rollcall(["notify", "add", "chat", "--format", "slack", "--kinds", "needs_approval"], env, slack.url);
 
 const browser = await launch();
@@ -131,11 +139,7 @@ await sees(ann.getByRole("row").filter({ hasText: "bob" }), hostile);
 await sees(bob.getByRole("row").filter({ hasText: peer.trim() }), "unreachable");
 
 // The receivers have got every message, in order.
-const verifier = new Webhook(signingKey);
-const messages = await signed.atLeast(6);
-const events = messages.map(
-  ({ body, headers }) => /** @type {{ type: string, data: Record<string, string> }} */ (verifier.verify(body, headers)),
-);
+await signed.atLeast(6);
 assert.deepEqual(
   events.map(({ type, data }) => `${type} ${data.rollout_id} ${data.status}`),
   [
@@ -152,7 +156,6 @@ assert.match(
   /^update r\d+ of web\.default to .* is paused; node-2 has failed: hook_failed.* disk full$/,
 );
 assert.equal(events[0].data.command, "rollcall logs web.default node-2 --hook install");
-assert.throws(() => verifier.verify(messages[0].body.replace("node-2", "node-1"), messages[0].headers));
 const { text } = JSON.parse((await slack.atLeast(1))[0].body);
 assert.match(text, new RegExp(`&lt;!channel&gt;.*\\nNext: run .rollcall rollout approve ${good}`));
 assert.match(text, /it changes the version: 1.1 → 1.3/);
