@@ -54,7 +54,7 @@ run_night() {
 
     set_clock $night 09:00
     make_noise after
-    [[ $updates != *bad_libworker* ]] || expect_worker_to_be_back
+    [[ $updates != *bad_libworker* ]] || repair_worker
     [[ $updates != *bad_redis* ]] || repair_redis
     eventually is_fleet_well
     expect_no_lost_write
@@ -142,14 +142,15 @@ record_night() {
     jq -n '$ARGS.named' --arg updates "$updates" --arg noise $noise --arg target $target --arg twin $TWIN --arg members "$MEMBERS" >"$record/night.json"
 }
 
-# The bad version stays on offer.
-expect_worker_to_be_back() {
-    expect '*has taken an update back on m?*' eval 'occurrence | jq -r .summary'
-    expect false eval 'occurrence | jq .needs_person'
-    is_false grep 'worker down' "$record"/morning/*
+# The person's only commands follow. A night takes no change of the major version back, and the bad version stays on offer.
+repair_worker() {
+    local broken
+    broken=$(occurrence | jq -er '.left[] | select(.reason == "failed").node')
+    on $broken apt-get -qqy --allow-downgrades install "libworker=$(awk '$1 == "libworker" { print $2 }' "$record/evening/$broken")" >/dev/null
+    on $broken systemctl restart worker
+    rollcall rollout stop "$(occurrence | jq -r .rollout_id)"
 }
 
-# A database does not go back by itself, so this is the person's only command.
 repair_redis() {
     rollcall rollout abort redis.default
     eventually eval 'view rollout status redis.default | jq -e .ended_at'
