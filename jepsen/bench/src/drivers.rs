@@ -28,13 +28,10 @@ async fn measure_once(binaries: Binaries, quick: bool) -> Result<Vec<Row>> {
     let (memory, cpu) =
         (number(idle, "/memory_kib")? / 1024.0, number(idle, "/cpu_us")? / 1e4 / f64::from(idle_seconds));
     let (runs, rollouts): (Vec<&Value>, Vec<&Value>) = rollouts.iter().partition(|it| it.get("run_ms").is_some());
-    // Runs with and without the comparison take turns.
-    let compared = median(runs.iter().step_by(2).map(|run| number(run, "/run_ms")))?;
-    let uncompared = median(runs.iter().skip(1).step_by(2).map(|run| number(run, "/run_ms")))?;
-    // So do the drivers.
+    // The drivers take turns.
     let supervise = median(rollouts.iter().step_by(2).copied().map(step_ms))?;
     let systemd = median(rollouts.iter().skip(1).step_by(2).copied().map(step_ms))?;
-    let rows = vec![
+    let mut rows = vec![
         Figure::new("drivers.memory", "ten services: memory of the agent", memory, "MiB")
             .goal(AtMost(24.0))
             .note("with its helpers")
@@ -47,11 +44,23 @@ async fn measure_once(binaries: Binaries, quick: bool) -> Result<Vec<Row>> {
             .goal(AtMost(100.0))
             .note(format!("{systemd:.0} ms, and {supervise:.0} ms with supervise"))
             .advise(AtMost(60.0)),
-        Figure::new("drivers.comparison", "extra time of a turn for the comparison, p50", compared - uncompared, "ms")
+    ];
+    if !runs.is_empty() {
+        // Runs with and without the comparison take turns.
+        let compared = median(runs.iter().step_by(2).map(|run| number(run, "/run_ms")))?;
+        let uncompared = median(runs.iter().skip(1).step_by(2).map(|run| number(run, "/run_ms")))?;
+        rows.push(
+            Figure::new(
+                "drivers.comparison",
+                "extra time of a turn for the comparison, p50",
+                compared - uncompared,
+                "ms",
+            )
             .goal(AtMost(1_000.0))
             .note(format!("{compared:.0} ms, and {uncompared:.0} ms with --accept loss"))
             .advise(AtMost(1_000.0)),
-    ];
+        );
+    }
     Ok(rows)
 }
 

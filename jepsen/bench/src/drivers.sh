@@ -58,6 +58,9 @@ for version in $(seq "$1"); do
     done
 done
 
+# Version 0.7 can't accept a loss. Only its memory is compared.
+[[ $(rollcall run --help) = *--accept* ]] || exit 0
+
 # The comparison finds a proxy with 20 sites, beside the eleven services.
 publish_downloads "$3"
 install_from_debian m1 nginx

@@ -151,7 +151,7 @@ impl Node {
         // An agent sends this once in each session.
         match &mut self.patching {
             Some(patching) => patching.begin_session(),
-            None => self.queue_report(ReportKind::Machine(v1::MachineReport::default()), None),
+            None => self.queue_sequence_report(v1::SequenceReport::default()),
         }
         // Peers read no facts from a hello.
         if self.sets.is_some() {
@@ -222,6 +222,11 @@ impl Node {
         self.unanswered.push_back(PendingReport { number: self.last_number, kind, is_sent: false, answered_at });
     }
 
+    fn queue_sequence_report(&mut self, sequence: v1::SequenceReport) {
+        let sequence = Some(v1::SequenceReport { number: self.last_number + 1, ..sequence });
+        self.queue_report(ReportKind::Machine(v1::MachineReport { sequence, ..Default::default() }), None);
+    }
+
     fn take(&mut self, order: Instruction) {
         match order {
             Instruction::Report { detail, is_healthy, answered_at } => {
@@ -277,8 +282,7 @@ impl Node {
         let Some(patching) = &mut self.patching else { return };
         let task = patching.task_report(&self.orders).map(ReportKind::Task);
         if let Some(sequence) = patching.sequence_report(&self.orders) {
-            let sequence = Some(v1::SequenceReport { number: self.last_number + 1, ..sequence });
-            self.queue_report(ReportKind::Machine(v1::MachineReport { sequence, ..Default::default() }), None);
+            self.queue_sequence_report(sequence);
         }
         let restarts = task.as_ref().is_some_and(ends_step);
         let request = check_request(&self.orders);
