@@ -1,6 +1,7 @@
 //! Collects the answers of `ViewService.Updates`. Machines mostly lack the same updates, so each is stored once.
 
 use std::collections::{BTreeSet, HashMap};
+use std::num::NonZeroU32;
 use std::sync::Arc;
 
 use prost_types::Timestamp;
@@ -50,10 +51,10 @@ pub struct MachineUpdates {
     pub refresh_problems: Vec<String>,
     /// The answer to a query for a CVE.
     pub cve: Option<v1::CveAnswer>,
-    /// The places of its updates in the report, each with the second of its first offer.
-    places: Vec<(u32, Option<i64>)>,
+    /// The places of its updates in the report.
+    places: Box<[DatedPlace]>,
     /// Those of the matching packages that have no such update.
-    installed_places: Vec<u32>,
+    installed_places: Box<[u32]>,
 }
 
 /// One update, with the machines that lack it.
@@ -67,8 +68,11 @@ pub struct PackageRow<'a> {
     pub offered_since: Option<Timestamp>,
 }
 
-fn timestamp(seconds: i64) -> Timestamp {
-    Timestamp { seconds, nanos: 0 }
+/// The place of an update in the report, with the second since 1970 of its first offer. Each machine has one for each update.
+type DatedPlace = (u32, Option<NonZeroU32>);
+
+fn timestamp(seconds: NonZeroU32) -> Timestamp {
+    Timestamp { seconds: seconds.get().into(), nanos: 0 }
 }
 
 fn csv_time(at: Option<Timestamp>) -> String {
@@ -129,10 +133,10 @@ impl UpdateReport {
     pub fn add(&mut self, mut answer: v1::NodeUpdates, now: i64) {
         let v1::UpdateList {
             counts,
-            packages,
+            mut packages,
             more_packages,
             matched_patterns,
-            without_update,
+            mut without_update,
             refresh_problems,
             cve,
             ..
@@ -140,11 +144,12 @@ impl UpdateReport {
         self.matched_patterns.extend(matched_patterns);
         let dated_place = |mut update: v1::PackageUpdate| {
             // Each machine has its own date.
-            let since = update.offered_since.take().map(|at| at.seconds);
+            let since = update.offered_since.take().and_then(|at| NonZeroU32::new(at.seconds.try_into().ok()?));
             (self.place_of(update), since)
         };
-        let places = packages.into_iter().map(dated_place).collect();
-        let installed_places = without_update.into_iter().map(|package| self.place_of(package)).collect();
+        // With `into_iter`, the places would reuse the answer's far larger allocation, and keep it.
+        let places = packages.drain(..).map(dated_place).collect();
+        let installed_places = without_update.drain(..).map(|package| self.place_of(package)).collect();
         let refreshed_at = counts.as_ref().and_then(|counts| counts.lists_refreshed_at);
         let lists_age = refreshed_at.map(|at| u64::try_from(now.saturating_sub(at.seconds)).unwrap_or(0));
         let doubt = counts.as_ref().and_then(|counts| Doubt::about(counts, answer.away, now));
@@ -219,7 +224,7 @@ impl UpdateReport {
         self.rows(|machine| machine.installed_places.iter().map(|place| (*place, None)).collect())
     }
 
-    fn rows(&self, places_of: impl Fn(&MachineUpdates) -> Vec<(u32, Option<i64>)>) -> Vec<PackageRow<'_>> {
+    fn rows(&self, places_of: impl Fn(&MachineUpdates) -> Box<[DatedPlace]>) -> Vec<PackageRow<'_>> {
         let mut rows: Vec<_> =
             self.updates.iter().map(|update| PackageRow { update, nodes: Vec::new(), offered_since: None }).collect();
         for machine in &self.machines {
@@ -282,7 +287,7 @@ impl UpdateReport {
                 gap.into_iter().chain(counts).chain(machine.owed()).chain(installed).collect::<Vec<_>>().join("; ");
             return csv_line([node, "", "", "", "", "", status, "", &note, "", &refreshed_at]);
         }
-        let line = |(place, since): &(u32, Option<i64>)| {
+        let line = |(place, since): &DatedPlace| {
             let v1::PackageUpdate { name, source, installed, offered, class, status, units, barred, .. } =
                 &*self.updates[*place as usize];
             let notes = gap.as_deref().into_iter().chain([barred.as_str()]).filter(|note| !note.is_empty());
