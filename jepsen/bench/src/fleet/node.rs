@@ -171,6 +171,7 @@ impl Node {
                         self.handle_orders(&orders);
                         self.orders = orders;
                         self.follow_patch();
+                        self.undrain_if_ordered();
                     }
                     Some(In::Answer(answer)) => self.handle_answer(&answer)?,
                     Some(In::Refused(refused)) => bail!("refused: {}", refused.reason),
@@ -292,6 +293,22 @@ impl Node {
             self.queue_report(ReportKind::Status(self.status(true, "")), None);
         }
         task.into_iter().for_each(|report| self.queue_report(report, None));
+    }
+
+    /// A step that a later rollout has replaced leaves its undrain to the node's turn. A patch reports its own.
+    fn undrain_if_ordered(&mut self) {
+        let order = self.orders.machine.as_ref().and_then(|machine| machine.sequence.as_ref());
+        let Some(order) = order.filter(|_| self.patching.is_none()) else { return };
+        let undrained = order.services.iter().filter(|service| service.stage() == v1::Stage::Undrain);
+        let services = Vec::from_iter(undrained.map(|service| v1::ServiceProgress {
+            group: service.group.clone(),
+            stage: service.stage,
+            done: true,
+            ..Default::default()
+        }));
+        if !services.is_empty() {
+            self.queue_sequence_report(v1::SequenceReport { fence: order.fence, services, ..Default::default() });
+        }
     }
 
     /// Completes the ordered work instantly and reports it.
