@@ -55,17 +55,19 @@ impl TaskService for Services {
             return start_with(&self.api, &caller, limit, request.options, retry).await;
         }
         let (view, mut start) = self.resolve(&caller, &request).await?;
+        let asked_at = Instant::now();
         if request.strict || lacks_versions(&start) {
-            let asked_at = Instant::now();
             expect_acceptance(&caller, &view, request.options.clone(), &start).await?;
             let guards = guards_of(&view.state, request.options.as_ref())?;
             let (_, survey) = settle(&self.api, &self.sessions, &mut start, guards.as_ref(), request.strict).await?;
             if request.strict {
                 survey.check_work().map_err(|refusal| convert::refused_by_planner(&refusal))?;
             }
-            // The agents have their own time limit, which is longer than that of a write.
-            caller.deadline += asked_at.elapsed();
+        } else if start.like.is_some() {
+            expect_no_downgrade(&self.api, &self.sessions, &start).await?;
         }
+        // The agents have their own time limit, which is longer than that of a write.
+        caller.deadline += asked_at.elapsed();
         start_with(&self.api, &caller, limit, request.options, Command::StartTask(Box::new(start))).await
     }
 }

@@ -103,6 +103,7 @@ async fn patch_like_another_refuses_a_version_that_was_downgraded_since() {
     let downgrade = "libssl3 was downgraded from 3.0.9 to 3.0.1 on web-1";
     assert_refused(plan(peer, like.clone()).await, "like_untried", downgrade);
     assert_refused(start(peer, strict).await, "like_untried", downgrade);
+    assert_refused(start(peer, like.clone()).await, "like_untried", downgrade);
     assert_eq!(production.diary().queries, []);
 
     for same_or_newer in ["3.0.9", "3.0.10"] {
