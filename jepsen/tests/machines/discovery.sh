@@ -35,7 +35,9 @@ discover_and_adopt() {
     start_agent m3
 
     publish_copies "$(installed_version m1 libssl3t64)+1" : libssl3t64
-    answers 0 "redis-server.service (pack redis-cluster) is a database that no group has adopted" patch --dry-run --nodes m1
+    answers 0 "has no group, and replicates; this puts off the restart of redis-server.service" patch --dry-run --nodes m1
+    answers 0 "redis-server.service (pack redis-cluster) is a database that no group has adopted" \
+        patch --dry-run --nodes m1 --accept unguarded-database
     answers 0 "use --pack redis-cluster" adopt cache --nodes m1,m2,m3 --package redis-server --dry-run
     answers 2 "they run nginx on m1, m2; redis-cluster on m1, m2" adopt mine --nodes m1,m2 --yes
     answers 0 "pack postgresql*healthy" adopt db --nodes m5 --yes
