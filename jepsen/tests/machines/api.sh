@@ -80,11 +80,17 @@ client_upgrades_and_patches_while_leaders_die() {
 
 patch_like_another_is_refused_a_withdrawn_version_only_on_request() {
     local request
+    package tool 3 && ship && index_packages
+    answers 0 succeeded patch --nodes m1 --yes
     request='"job": {"patch": {}}, "like": '$(rollcall rollout list -o json | jq '.items[0].rollout_id')
-    rm "$SITE"/apt/tool_2_*
-    install_shipped m3 --allow-downgrades tool=1
+    rm "$SITE"/apt/tool_3_*
+    index_packages
     call Task Plan "{$request}" >/dev/null
-    fails 'FAILED_PRECONDITION*m3: no source of this machine offers tool=2' call Task Start "{$request, \"strict\": true}"
+    fails 'FAILED_PRECONDITION*m3: no source of this machine offers tool=3' call Task Start "{$request, \"strict\": true}"
+
+    # A downgrade in staging is refused without that request.
+    install_shipped m1 --allow-downgrades tool=2
+    fails 'FAILED_PRECONDITION*tool was downgraded from 3 to 2 on m1' call Task Start "{$request}"
 }
 
 expect_plan_to_name_a_held_package() {
