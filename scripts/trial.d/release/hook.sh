@@ -38,7 +38,9 @@ start_hook() {
 }
 
 if [ "$hook" = run ]; then
-    echo "$process" >"services/$process" && mv -f "services/$process" "services/$ROLLCALL_NODE"
+    # Members that start together can have the same process id and start time, so the draft has the member's name too.
+    draft=services/$ROLLCALL_NODE.$process
+    echo "$process" >"$draft" && mv -f "$draft" "services/$ROLLCALL_NODE"
     record begin
     claim begin
     claim end
