@@ -428,6 +428,26 @@ fn nights_with_rare_timing_violate_nothing() {
     }
 }
 
+/// In the first seed, the night after a rolled-back upgrade leaves the group as it is. In the second, a night waits for an
+/// unhealthy member for longer than `progress_deadline`.
+#[test]
+#[ignore = "needs an optimised simulator"]
+fn nights_that_wait_violate_nothing() {
+    for (faults, seed) in [("scheduled-upgrades", "200650"), ("rollbacks", "200685")] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
+        command.args(["--size", "quick", "--faults", faults, "--seed", seed]);
+        let output = command.output().expect("our own program runs");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+    }
+}
+
+/// A patch goes on without its suspect versions after a person has skipped the broken machine.
+#[test]
+#[ignore = "needs an optimised simulator"]
+fn patch_that_leaves_its_own_suspect_versions_out_violates_nothing() {
+    simulate_wide(&["--seed", "201251"]);
+}
+
 /// The planner writes real files and archives.
 #[test]
 #[ignore = "needs an optimised simulator"]

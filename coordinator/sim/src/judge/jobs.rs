@@ -40,8 +40,8 @@ pub struct Jobs {
     /// The tries for which each machine has started a run's command.
     starts: BTreeMap<(String, RolloutId), Vec<u32>>,
     retry_counts: BTreeMap<RolloutId, usize>,
-    /// The names and versions that have ever been suspect. A patch that keeps going may succeed without them.
-    suspected: BTreeSet<(String, String)>,
+    /// The names and versions that have ever been suspect, with the work that has made them so.
+    suspected: BTreeMap<(String, String), BTreeSet<RolloutId>>,
     /// The kernels that the patches install, and their fallbacks.
     pub kernels: Kernels,
 }
@@ -120,8 +120,11 @@ impl Jobs {
             return None;
         }
         let before = self.latest.replace(state.clone())?;
-        let suspected = state.suspects().values().flat_map(|suspects| &suspects.versions);
-        self.suspected.extend(suspected.map(|suspect| (suspect.name.clone(), suspect.version.clone())));
+        for (id, suspects) in state.suspects().iter() {
+            for suspect in &suspects.versions {
+                self.suspected.entry((suspect.name.clone(), suspect.version.clone())).or_default().insert(*id);
+            }
+        }
         for id in state.tasks().keys() {
             self.joined_before.entry(*id).or_insert_with(|| self.levels.keys().cloned().collect());
         }
@@ -152,6 +155,14 @@ impl Jobs {
         Some(Violation::new("I-55", format_args!("{id} takes its first machine before {name} has its packages")))
     }
 
+    /// A patch that pauses for its own suspect version must still install it, unless the broken machine is given up.
+    fn may_leave_out(&self, patch: &Task, name: &str, version: &str) -> bool {
+        let Some(suspected_by) = self.suspected.get(&(name.to_owned(), version.to_owned())) else { return false };
+        patch.machines.terms.keeps_going
+            || suspected_by.iter().any(|id| *id != patch.id)
+            || patch.steps.values().any(|step| step.phase == Phase::Skipped)
+    }
+
     /// Checks the machines whose step in a patch has just succeeded.
     fn check_patched(&self, before: &State, state: &State, task: &Task) -> Option<Violation> {
         let Job::Patch(job) = &*task.target else { return None };
@@ -160,9 +171,7 @@ impl Jobs {
         let mut fresh = task.steps.values().filter(|step| step.phase == Phase::Succeeded && !had_succeeded(&step.node));
         fresh.find_map(|step| {
             let name = state.nodes()[&step.node].name.as_str();
-            let is_required = |&(name, version): &(&String, &String)| {
-                !task.machines.terms.keeps_going || !self.suspected.contains(&(name.clone(), version.clone()))
-            };
+            let is_required = |&(name, version): &(&String, &String)| !self.may_leave_out(task, name, version);
             let mut wanted = PackageVersions::parse(job.sets.values().flatten().filter(is_required));
             if wanted[Package::Kernel] <= self.kernels.newest_failed() {
                 wanted[Package::Kernel] = 0;

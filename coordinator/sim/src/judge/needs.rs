@@ -70,6 +70,17 @@ impl Needs {
         lost
     }
 
+    /// A night waits for a member that does not serve until its window ends. The member's group must have a concern.
+    fn night_awaits_reported_member(&self, state: &State, listed: &[Concern]) -> bool {
+        let is_reported = |group: &str| {
+            listed.iter().flat_map(|concern| state.groups_behind(&concern.subject)).any(|name| name.as_str() == group)
+        };
+        let mut degraded =
+            GROUPS.iter().zip(&self.members).filter(|(_, members)| members.values().any(|serves| !serves));
+        state.schedules().values().any(|schedule| schedule.running.is_some())
+            && degraded.any(|(group, _)| is_reported(group.name))
+    }
+
     fn judge(&mut self, lost: &BTreeSet<String>, state: &State, now_ms: u64) -> Option<Violation> {
         let has_work = state.rollouts().values().any(|it| it.is_active()) || state.open_tasks().next().is_some();
         // A reminder, a degraded group or a schedule's trouble reports neither an outage nor a standstill.
@@ -77,9 +88,10 @@ impl Needs {
             concern.kind == ConcernKind::Problem
                 && (concern.severity == ConcernSeverity::Decision || concern.subject.schedule().is_some())
         };
-        let is_reported = !concerns(state, state.clock()).iter().all(is_mild);
+        let listed = concerns(state, state.clock());
+        let is_reported = !listed.iter().all(is_mild);
         self.unreported_since_ms.retain(|part, _| !is_reported && lost.contains(part));
-        if is_reported || !has_work {
+        if is_reported || !has_work || self.night_awaits_reported_member(state, &listed) {
             self.moved_at_ms = now_ms;
         }
         for part in lost.iter().filter(|_| !is_reported) {

@@ -52,7 +52,8 @@ impl Agent {
                 is_passed_over: true,
                 failure: TrialFailure::NoBoot.name().to_owned(),
             });
-        v1::UpdateList { packages: lacked.map(row).collect(), missing_kernel, ..Default::default() }
+        let packages = lacked.map(row).chain(self.adopted_update()).collect();
+        v1::UpdateList { packages, missing_kernel, ..Default::default() }
     }
 
     /// Plans and downloads a patch without a turn.

@@ -12,7 +12,7 @@ impl Agent {
     /// The first group's package, if the query asks for it.
     pub(super) fn installed_package(&self, query: &v1::InventoryQuery) -> Option<v1::InstalledPackage> {
         let name = query.packages.iter().find(|name| *name == PACKAGE)?.clone();
-        let current = self.machine.borrow().services.first()?.borrow().journalled().current?;
+        let current = self.current_release()?;
         let group = GROUPS[0];
         let newer = group.index_of(&current) + 1..=self.judge.offered_release();
         Some(v1::InstalledPackage {
@@ -22,6 +22,23 @@ impl Agent {
             manager: "apt".to_owned(),
             ..Default::default()
         })
+    }
+
+    /// The scan's row for that package. Each of its newer versions is a security update.
+    pub(super) fn adopted_update(&self) -> Option<v1::PackageUpdate> {
+        let (group, offered) = (GROUPS[0], self.judge.offered_release());
+        (group.index_of(&self.current_release()?) < offered).then(|| v1::PackageUpdate {
+            name: PACKAGE.to_owned(),
+            offered: group.release(offered).version().to_owned(),
+            class: "security".to_owned(),
+            status: "pending".to_owned(),
+            group: group.name.to_owned(),
+            ..Default::default()
+        })
+    }
+
+    fn current_release(&self) -> Option<ReleaseIdent> {
+        self.machine.borrow().services.first()?.borrow().journalled().current
     }
 }
 
