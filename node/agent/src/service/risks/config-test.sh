@@ -26,13 +26,16 @@ test_named() {
     PATH=${first_word%/*}:$PATH named-checkconf ${file:+"$file"}
 }
 
+# The pack adds the unit's variables to those of the running master only in its check before a restart.
+test_haproxy() { hook_name=preflight ROLLCALL_REASON=restart validate; }
+
 test_server() {
     read -r program <"/proc/$ROLLCALL_PID/comm" || exit 127
     case $program in
         sshd) test_sshd ;;
         apache2 | httpd) test_apache ;;
         named) test_named ;;
-        haproxy) validate ;;
+        haproxy) test_haproxy ;;
         nginx) require_program nginx && validate ;;
         php-fpm*) require_program php-fpm && with_words "$(print_command) -t" env ;;
         *) exit 127 ;;
