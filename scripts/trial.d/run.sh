@@ -52,10 +52,11 @@ attempt() {
 
 # give_up MESSAGE: prints what may explain the failure. TRIAL_KEEP=1 keeps the machines for `scripts/machines enter`.
 give_up() {
-    local machine
+    local id machine
     echo "the last lines of its output:"
     tail -n 40 "$SITE/case.log"
     rollcall rollout status $GROUP 2>/dev/null || true
+    for id in $(open_rollouts 2>/dev/null); do rollcall explain "$id" || true; done
     rollcall node list -o wide 2>/dev/null || true
     for machine in $MEMBERS; do
         # The trial of a release restores the machines itself.

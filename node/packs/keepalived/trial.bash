@@ -417,6 +417,9 @@ bad_php_on_the_holder() {
     expect '?*' open_rollouts
     publish_extension :
     on "$holder" sh -ec 'apt-get update; apt-get install -qy php8.4-mbstring; systemctl restart php8.4-fpm'
+    # The undrain passes now, but the repair has replaced the version that the turn has installed.
+    eventually expect '*versions_changed*' rollcall explain "$(open_rollouts)"
+    rollcall rollout skip "$(open_rollouts)" --node "$holder"
     eventually expect '' open_rollouts
     expect_working_shop
 }
