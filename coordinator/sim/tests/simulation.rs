@@ -321,16 +321,18 @@ fn same_seed_gives_the_same_trace_in_every_process() {
 fn seeds_violate_nothing() {
     let counts = if is_sample() { ["1", "3"] } else { ["3", "12"] };
     for (size, count) in ["full", "quick"].into_iter().zip(counts) {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
-        let output = command.args(["--size", size, "--iterations", count]).output().expect("our own program runs");
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+        simulate(&["--size", size, "--iterations", count]);
     }
 }
 
-/// Runs wide seeds, which must violate nothing. Returns the simulator's output.
 fn simulate_wide(arguments: &[&str]) -> String {
+    simulate(&[&["--size", "wide"], arguments].concat())
+}
+
+/// Runs seeds, which must violate nothing. Returns the simulator's output.
+fn simulate(arguments: &[&str]) -> String {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
-    let output = command.args(["--size", "wide"]).args(arguments).output().expect("our own program runs");
+    let output = command.args(arguments).output().expect("our own program runs");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(output.status.success(), "{text}");
     text
@@ -409,11 +411,9 @@ fn rollbacks_violate_nothing_and_reach_each_repair() {
 #[test]
 #[ignore = "needs an optimised simulator"]
 fn kernels_violate_nothing_and_fall_back() {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
-    command.args(["--size", "quick", "--faults", "patches,kernels,keep-going,node-power", "--iterations", "6"]);
-    let output = command.output().expect("our own program runs");
-    let campaign = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success() && campaign.contains("kernels that fall back"), "{campaign}");
+    let campaign =
+        simulate(&["--size", "quick", "--faults", "patches,kernels,keep-going,node-power", "--iterations", "6"]);
+    assert!(campaign.contains("kernels that fall back"), "{campaign}");
 }
 
 /// In the first seed, a patched machine breaks while it waits for its reboot, and then loses that turn. In the second, a
@@ -422,9 +422,7 @@ fn kernels_violate_nothing_and_fall_back() {
 #[ignore = "needs an optimised simulator"]
 fn nights_with_rare_timing_violate_nothing() {
     for (faults, seed) in [("scheduled-upgrades", "23"), ("rollbacks", "39")] {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
-        let output = command.args(["--faults", faults, "--seed", seed]).output().expect("our own program runs");
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+        simulate(&["--faults", faults, "--seed", seed]);
     }
 }
 
@@ -434,10 +432,7 @@ fn nights_with_rare_timing_violate_nothing() {
 #[ignore = "needs an optimised simulator"]
 fn nights_that_wait_violate_nothing() {
     for (faults, seed) in [("scheduled-upgrades", "200650"), ("rollbacks", "200685")] {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
-        command.args(["--size", "quick", "--faults", faults, "--seed", seed]);
-        let output = command.output().expect("our own program runs");
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+        simulate(&["--size", "quick", "--faults", faults, "--seed", seed]);
     }
 }
 
@@ -461,9 +456,7 @@ fn scheduled_upgrades_give_the_same_trace_in_every_process() {
 #[test]
 fn judge_accepts_a_member_without_a_way_back_and_a_stop_after_a_revocation() {
     for seed in ["9442", "9880"] {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
-        let output = command.args(["--size", "quick", "--seed", seed]).output().expect("our own program runs");
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+        simulate(&["--size", "quick", "--seed", seed]);
     }
 }
 
@@ -508,8 +501,5 @@ fn drained_machine_without_a_release_starts_no_catch_up() {
 }
 
 fn expect_seed_with_tasks_to_pass(size: &str, seed: &str) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
-    let arguments = ["--size", size, "--faults", "drawn,patches,runs,drains", "--seed", seed];
-    let output = command.args(arguments).output().expect("our own program runs");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+    simulate(&["--size", size, "--faults", "drawn,patches,runs,drains", "--seed", seed]);
 }
