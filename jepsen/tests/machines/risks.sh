@@ -15,6 +15,7 @@ CLUSTER_RISK_CASES="begin_listening member_of_another_cluster_waits_for_a_check_
     guest_in_a_unit_of_its_own_puts_the_restart_off"
 BOOT_RISK_CASES="begin_listening unit_that_is_enabled_until_the_boot_is_a_risk missing_disk_puts_the_reboot_off
     process_tells_a_cluster_or_a_guest broken_config_of_bind_is_a_risk"
+VARIABLE_CASES="begin_listening apache_is_tested_with_its_next_variables php_is_tested_with_its_next_variables"
 FALSE_ALARM_CASES="begin_listening unusual_services_are_no_false_alarm etcd_that_runs_as_root_needs_no_other_user"
 DATABASE_RISK_CASES="begin_listening lone_databases_put_nothing_off replicating_database_without_a_group_waits"
 CONTAINER_RISK_CASES="begin_listening shorten_deadline start_containers container_that_no_boot_starts_puts_the_reboot_off"
@@ -91,6 +92,43 @@ broken_config_of_bind_is_a_risk() {
     expect_not '*named.service*' rollcall schedule set nightly --start 03:00 --length 1h --dry-run
     echo 'no-such-option yes;' >>"$SITE/m2/etc/bind/named.conf.local"
     preview 'the configuration of named.service fails its test*no-such-option'
+}
+
+# passes_config_test UNIT: its configuration is no risk, and systemd shows that this is right.
+passes_config_test() {
+    expect_not "*$1.service*" rollcall schedule set nightly --start 03:00 --length 1h --dry-run
+    on m2 systemctl restart "$1"
+}
+
+# fails_config_test UNIT CAUSE
+fails_config_test() {
+    preview "the configuration of $1.service fails its test*$2"
+    expect refused on m2 sh -c "systemctl restart $1 2>/dev/null || echo refused"
+}
+
+apache_is_tested_with_its_next_variables() {
+    install_from_debian m2 apache2
+    on m2 systemctl --quiet enable --now apache2
+    echo 'export SECOND_PORT=8090' >>"$SITE/m2/etc/apache2/envvars"
+    echo 'Listen ${SECOND_PORT}' >>"$SITE/m2/etc/apache2/ports.conf"
+    passes_config_test apache2
+    sed -i /SECOND_PORT/d "$SITE/m2/etc/apache2/envvars"
+    fails_config_test apache2 ports.conf
+}
+
+php_is_tested_with_its_next_variables() {
+    local version unit
+    install_from_debian m2 php-fpm
+    version=$(ls "$SITE/m2/etc/php")
+    unit=php$version-fpm
+    on m2 systemctl --quiet enable --now "$unit"
+    printf '%s\n' '[Service]' EnvironmentFile=/etc/default/php | install -D -m 644 /dev/stdin "$SITE/m2/etc/systemd/system/$unit.service.d/workers.conf"
+    on m2 systemctl daemon-reload
+    echo WORKERS=8 >"$SITE/m2/etc/default/php"
+    echo 'pm.max_children = ${WORKERS}' >>"$SITE/m2/etc/php/$version/fpm/pool.d/www.conf"
+    passes_config_test "$unit"
+    echo WORKERS=0 >"$SITE/m2/etc/default/php"
+    fails_config_test "$unit" pm.max_children
 }
 
 # add_unusual_services LIBRARY: each looks like a risk or a loss on m2, and is none. An update of the library restarts them.

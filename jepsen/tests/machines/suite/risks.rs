@@ -26,6 +26,12 @@ fn night_finds_risks_in_links_fstab_processes_and_bind() {
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
+fn config_tests_use_the_variables_of_the_next_start() {
+    machines_offering(&["apache2", "php-fpm"]).run(". risks.sh; run_cases apt 'm1 m2' $VARIABLE_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
 fn unusual_services_have_no_false_alarm() {
     machines_offering(&["apache2", "nginx", "etcd-server", "etcd-client"])
         .run(". risks.sh; run_cases apt 'm1 m2' $FALSE_ALARM_CASES");

@@ -29,15 +29,36 @@ test_named() {
 # The pack adds the unit's variables to those of the running master only in its check before a restart.
 test_haproxy() { hook_name=preflight ROLLCALL_REASON=restart validate; }
 
+# Prints the variables and the command of Apache's next start, as far as its unit shows them.
+print_next_apache() {
+    case ${first_word##*/} in
+        # This script reads the other variables from the file `envvars`.
+        apachectl | apache2ctl)
+            print_unit_variables | keep_variables
+            print_command | keep_config_options
+            ;;
+        apache2 | httpd)
+            { words_of environ; print_unit_variables; } | keep_variables
+            words_of cmdline | keep_config_options
+            ;;
+        *) print_running_apache ;;
+    esac
+}
+
+test_php() {
+    require_program php-fpm
+    run_test "$(print_unit_variables | keep_variables; print_command)"
+}
+
 test_server() {
     read -r program <"/proc/$ROLLCALL_PID/comm" || exit 127
     case $program in
         sshd) test_sshd ;;
-        apache2 | httpd) test_apache ;;
+        apache2 | httpd) run_test "$(print_next_apache)" ;;
         named) test_named ;;
         haproxy) test_haproxy ;;
         nginx) require_program nginx && validate ;;
-        php-fpm*) require_program php-fpm && with_words "$(print_command) -t" env ;;
+        php-fpm*) test_php ;;
         *) exit 127 ;;
     esac 2>&1
 }

@@ -52,4 +52,4 @@ print_routes() {
         }'
 }
 
-test_apache DUMP_VHOSTS 2>/dev/null | print_routes | awk -f "$ROLLCALL_PKG_PATH/sites.awk"
+run_test "$(print_running_apache)" DUMP_VHOSTS 2>/dev/null | print_routes | awk -f "$ROLLCALL_PKG_PATH/sites.awk"
