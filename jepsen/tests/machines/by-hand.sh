@@ -26,7 +26,7 @@ set_up_by_hand() {
 upgrade() {
     local pid
     pid=$(sleeper_pid "$1")
-    on "$1" cp -r /etc/rollcall configs
+    on "$1" cp -R /etc/rollcall configs
     install_packages "$1" 1
     on "$1" diff -r /etc/rollcall configs
     # shellcheck disable=SC2016 # The machine expands it.

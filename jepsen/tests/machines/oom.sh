@@ -14,7 +14,7 @@ supervise_sleeper m1
 on m1 systemctl mask systemd-networkd-wait-online.service serial-getty@ttyS0.service
 shut_down m1
 
-cp -r "$SITE/shared/depot" common.sh oom-guest.sh "$REPOSITORY/scripts/machines.d/lib.sh" "$SITE/m1/mnt"
+cp -R "$SITE/shared/depot" common.sh oom-guest.sh "$REPOSITORY/scripts/machines.d/lib.sh" "$SITE/m1/mnt"
 cat >"$SITE/m1/etc/systemd/system/test.service" <<'END'
 [Unit]
 Wants=multi-user.target

@@ -9,6 +9,7 @@ expand_config() (
         # shellcheck disable=SC2016 # This is keepalived's variable.
         case $line in *'${_PWD}'*) line=${line%%'${_PWD}'*}$PWD${line#*'${_PWD}'} ;; esac
         pattern=
+        # shellcheck disable=SC2016 # The pattern excludes these characters.
         case $line in *include*) pattern=$(printf '%s\n' "$line" | sed -nE 's/^\s*include[rmwba]?\s+"?([^"${}[:space:]]+)"?\s*([#!].*)?$/\1/p') ;; esac
         [ -n "$pattern" ] || printf '%s\n' "$line"
         for file in $pattern; do

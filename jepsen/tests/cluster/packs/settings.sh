@@ -217,7 +217,7 @@ check_own_release() {
     # The node's own value needs no rollout to reach the hooks.
     kill "$agent"
     wait "$agent" || true
-    # shellcheck disable=SC2317 # lib.sh calls it.
+    # shellcheck disable=SC2317,SC2329 # lib.sh calls it.
     node_config() { echo "port=$SECRET"; }
     start_agent 1
     eventually prints "could not be started: port must be a port number" describe_members

@@ -22,6 +22,7 @@ run_bad_nights() {
     local night=0 updates record message_count
     local -A expected=() bad_versions=()
     start_serving_fleet >/dev/null
+    # shellcheck disable=SC2218 # This is the function of fleet.sh.
     rollcall schedule set nightly --start 03:00 --length 3h --time-zone $ZONE --nodes 'm[1-3]' --parallel 1 --yes
     # shellcheck disable=SC2317,SC2329 # It must never be called.
     rollcall() { echo "a person has typed: rollcall $*" >&2 && return 1; }

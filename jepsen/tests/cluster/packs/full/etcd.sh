@@ -65,7 +65,7 @@ member_id() {
 copy_newer_etcd() {
     local folder=${NEWER_ETCD:-$INSTALLED_SERVERS/../etcd/usr/bin}
     [ -x "$folder/etcd" ] || die "$folder has no etcd: scripts/test --system installs it"
-    cp -r "$folder" newer
+    cp -R "$folder" newer
 }
 
 test_only_the_etcd_of_the_service_is_asked() {

@@ -130,7 +130,7 @@ test_config_folder_works() {
     sed 's/^name: .*/name: overridden/' patroni-1.yml >conf.d/10-base.yml
     printf 'name: node-1\npostgresql: {parameters: {work_mem: 5MB}}\n' >conf.d/20-node.yaml
     echo "name: ignored" >conf.d/30-old.yml.bak
-    # shellcheck disable=SC2317 # lib.sh calls it.
+    # shellcheck disable=SC2317,SC2329 # lib.sh calls it.
     node_config() { echo "config_file=$SITE/conf.d"; }
     says 0 "" 1 preflight
     start_leader

@@ -13,7 +13,7 @@ start_primary() {
 
 test_another_server_is_not_taken_for_the_service() {
     start_primary
-    # shellcheck disable=SC2317 # lib.sh calls it.
+    # shellcheck disable=SC2317,SC2329 # lib.sh calls it.
     node_config() { echo "port=600$1"; }
     start 2
     eventually says 0 primary 2 health-check

@@ -53,7 +53,7 @@ test_another_server_on_the_port_is_not_taken_for_the_service() {
 }
 
 test_own_file_with_a_relative_include_and_an_optional_address_needs_no_settings() {
-    # shellcheck disable=SC2317 # lib.sh calls it.
+    # shellcheck disable=SC2317,SC2329 # lib.sh calls it.
     node_config() { :; }
     install -d -o redis "own folder"
     printf '%s\n' "dir \"$SITE/own folder\"" "include *.include" "cluster-enabled yes" >own.conf

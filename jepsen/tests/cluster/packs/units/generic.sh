@@ -116,6 +116,7 @@ test_generic_and_query_with_dnf() {
     printf '[test]\nname=test\nbaseurl=file:///mnt/rpms\ngpgcheck=0\n' >"$SITE/m1/etc/yum.repos.d/test.repo"
     on m1 createrepo_c --quiet /mnt/rpms
     on m1 dnf -qy install $name-1-1
+    # shellcheck disable=SC2317,SC2329 # `prints` calls it.
     dnf_query() { query_on_m1 "$@" -- 'a-server-*' missing | sed "s/ $name//g"; }
 
     local older='available 1-1,available 0.9-1,$'
