@@ -12,6 +12,8 @@ pub enum Planted {
     UnsyncedStart,
     /// The check of a swap still counts after a step has installed another release.
     SwapCheckKept,
+    /// A patch leaves a package out that is neither held nor suspect.
+    PackageForgotten,
 }
 
 #[cfg(debug_assertions)]

@@ -149,6 +149,7 @@ canaries! {
     undrained_budgets_ignored in quick under "patches,service" => "its group misses",
     no_rechecks in quick under "silence" => "its group misses",
     drains_unrecorded in quick under "drains,journals" => "R13|its group misses",
+    package_forgotten in quick under "patches" => "R21",
     units_unchecked in quick under "patches" => "I-65",
     unprepared_pauses in wide under "nights" => "pauses without damage",
     old_fault_is_damage in wide under "nights" => "pauses without damage",

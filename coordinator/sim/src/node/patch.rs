@@ -16,6 +16,7 @@ use super::system::{PLATFORM, Package, PackageVersions, System};
 use super::tasks::{failure, name_of};
 use super::way_back::left_out;
 use crate::nights::{Harm, Noise};
+use crate::planted::{Planted, is_planted};
 
 impl Agent {
     /// Says what a patch of the newest versions would do, or what an upgrade could install.
@@ -298,6 +299,7 @@ fn changes_for(job: &PatchJob, system: &System) -> (PackageVersions, Vec<LeftOut
     for package in system.installed.below(wanted) {
         match system.held_below(package) {
             Some(version) if version == wanted[package] => held.push(left_out(package, version, "held")),
+            _ if package == Package::Tool && is_planted(Planted::PackageForgotten) => {}
             _ => changes[package] = wanted[package],
         }
     }
