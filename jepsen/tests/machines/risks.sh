@@ -122,12 +122,13 @@ php_is_tested_with_its_next_variables() {
     version=$(ls "$SITE/m2/etc/php")
     unit=php$version-fpm
     on m2 systemctl --quiet enable --now "$unit"
-    printf '%s\n' '[Service]' EnvironmentFile=/etc/default/php | install -D -m 644 /dev/stdin "$SITE/m2/etc/systemd/system/$unit.service.d/workers.conf"
+    printf '%s\n' '[Service]' 'EnvironmentFile=/etc/default/php-*' | install -D -m 644 /dev/stdin "$SITE/m2/etc/systemd/system/$unit.service.d/workers.conf"
     on m2 systemctl daemon-reload
-    echo WORKERS=8 >"$SITE/m2/etc/default/php"
+    printf 'OTHER=1' >"$SITE/m2/etc/default/php-other"
+    printf 'WORKERS = "8" \r\n' >"$SITE/m2/etc/default/php-workers"
     echo 'pm.max_children = ${WORKERS}' >>"$SITE/m2/etc/php/$version/fpm/pool.d/www.conf"
     passes_config_test "$unit"
-    echo WORKERS=0 >"$SITE/m2/etc/default/php"
+    echo WORKERS=0 >"$SITE/m2/etc/default/php-workers"
     fails_config_test "$unit" pm.max_children
 }
 

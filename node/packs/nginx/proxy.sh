@@ -7,8 +7,18 @@ children_of() { cat /proc/[0-9]*/stat 2>/dev/null | sed -n "s/^\([0-9]*\) (.*) [
 # Prints the plain assignments of the unit and of its environment files.
 print_unit_variables() {
     systemctl show --property=Environment --value "${unit?}" | xargs -r printf '%s\n'
-    systemctl show --property=EnvironmentFiles --value "$unit" | while read -r entry; do
-        sed -nE "s/\r\$//; s/^\s*(\w+)=([\"']?)(.*)\2\s*\$/\1=\3/p" "${entry% (*}" 2>/dev/null
+    print_environment_files | while IFS= read -r file; do
+        awk 1 "$file" 2>/dev/null | sed -nE "s/\s+\$//; s/^\s*(\w+)\s*=\s*([\"']?)(.*)\2\$/\1=\3/p"
+    done
+}
+
+# Prints those of the unit's files with variables that exist. Their names may have wildcards.
+print_environment_files() {
+    systemctl show --property=EnvironmentFiles --value "${unit?}" | while IFS='' read -r entry; do
+        IFS=''
+        for file in ${entry% (*}; do
+            [ ! -e "$file" ] || print_line "$file"
+        done
     done
 }
 

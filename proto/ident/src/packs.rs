@@ -14,7 +14,7 @@ const PACK_REVISIONS: &[(&str, u32)] = &[
     ("haproxy", 6),
     ("keepalived", 7),
     ("mariadb", 7),
-    ("nginx", 5),
+    ("nginx", 6),
     ("patroni", 4),
     ("postgresql", 5),
     ("rabbitmq", 5),

@@ -1,10 +1,6 @@
 # Tests the configuration of the unit's server, as its next start would read it. It follows apache.sh, and runs in the
 # folder of the pack haproxy for HAProxy, and else in that of nginx. The exit code is 0 if it passes, and 1 if it fails.
-# shellcheck shell=sh
-
-# shellcheck source=/dev/null
-. "$ROLLCALL_PKG_PATH/lib.sh"
-first_word=$(print_line "$ROLLCALL_UNIT_COMMAND" | sed q)
+# shellcheck shell=sh disable=SC2154 # apache.sh sets first_word.
 
 # Another program in the unit's command, such as a script, might start the server whatever its arguments are.
 require_program() {
@@ -29,32 +25,16 @@ test_named() {
 # The pack adds the unit's variables to those of the running master only in its check before a restart.
 test_haproxy() { hook_name=preflight ROLLCALL_REASON=restart validate; }
 
-# Prints the variables and the command of Apache's next start, as far as its unit shows them.
-print_next_apache() {
-    case ${first_word##*/} in
-        # This script reads the other variables from the file `envvars`.
-        apachectl | apache2ctl)
-            print_unit_variables | keep_variables
-            print_command | keep_config_options
-            ;;
-        apache2 | httpd)
-            { words_of environ; print_unit_variables; } | keep_variables
-            words_of cmdline | keep_config_options
-            ;;
-        *) print_running_apache ;;
-    esac
-}
-
 test_php() {
     require_program php-fpm
-    run_test "$(print_unit_variables | keep_variables; print_command)"
+    { print_next_variables; print_command; } | run_test
 }
 
 test_server() {
     read -r program <"/proc/$ROLLCALL_PID/comm" || exit 127
     case $program in
         sshd) test_sshd ;;
-        apache2 | httpd) run_test "$(print_next_apache)" ;;
+        apache2 | httpd) print_apache | run_test ;;
         named) test_named ;;
         haproxy) test_haproxy ;;
         nginx) require_program nginx && validate ;;
@@ -69,7 +49,7 @@ case $? in
     126 | 127) exit 3 ;;
 esac
 # Notices and warnings often precede the error.
-error=$(print_line "${output?}" | grep -vE '\[(NOTICE|WARNING|warn)\]|] (NOTICE|WARNING): |AH00558' | head -n 2)
+error=$(print_line "${output?}" | grep -vE '\[(NOTICE|WARNING|(\w+:)?warn)\]|] (NOTICE|WARNING): |AH00558' | head -n 2)
 # Without PHP's time and HAProxy's process id, machines with the same error share one sentence.
 error=$(print_line "$error" | sed -E 's/^\[[0-9]+-[^]]*\] //; s/^\[ALERT\] +\([0-9]+\) : //')
 fail "${error:-${output:-it gives no cause}}"

@@ -52,4 +52,4 @@ print_routes() {
         }'
 }
 
-run_test "$(print_running_apache)" DUMP_VHOSTS 2>/dev/null | print_routes | awk -f "$ROLLCALL_PKG_PATH/sites.awk"
+{ print_apache; print_line -DDUMP_VHOSTS; } | run_test 2>/dev/null | print_routes | awk -f "$ROLLCALL_PKG_PATH/sites.awk"
