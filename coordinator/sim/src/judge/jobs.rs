@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{Fence, RolloutId};
-use rollcall_rollout::{Job, Node, Phase, RebootRule, Scope, State, Task, Work};
+use rollcall_rollout::{Job, Node, Phase, RebootRule, Scope, State, Step, Task, Work};
 use rollcall_steps::TaskId;
 
 use super::Violation;
@@ -40,8 +40,10 @@ pub struct Jobs {
     /// The tries for which each machine has started a run's command.
     starts: BTreeMap<(String, RolloutId), Vec<u32>>,
     retry_counts: BTreeMap<RolloutId, usize>,
-    /// The names and versions that have ever been suspect, with the work that has made them so.
-    suspected: BTreeMap<(String, String), BTreeSet<RolloutId>>,
+    /// The names and versions that have ever been suspect. A patch that keeps going may succeed without them.
+    suspected: BTreeSet<(String, String)>,
+    /// For each task, those that it may leave out even if it does not keep going.
+    excused: BTreeSet<(RolloutId, String, String)>,
     /// The kernels that the patches install, and their fallbacks.
     pub kernels: Kernels,
 }
@@ -120,11 +122,7 @@ impl Jobs {
             return None;
         }
         let before = self.latest.replace(state.clone())?;
-        for (id, suspects) in state.suspects().iter() {
-            for suspect in &suspects.versions {
-                self.suspected.entry((suspect.name.clone(), suspect.version.clone())).or_default().insert(*id);
-            }
-        }
+        self.note_suspects(state);
         for id in state.tasks().keys() {
             self.joined_before.entry(*id).or_insert_with(|| self.levels.keys().cloned().collect());
         }
@@ -155,12 +153,27 @@ impl Jobs {
         Some(Violation::new("I-55", format_args!("{id} takes its first machine before {name} has its packages")))
     }
 
-    /// A patch that pauses for its own suspect version must still install it, unless the broken machine is given up.
+    /// A version that is suspect while a patch is open is excused in it. A patch that pauses for its own suspect version
+    /// must still install it, unless the broken machine is skipped.
+    fn note_suspects(&mut self, state: &State) {
+        for (origin, suspects) in state.suspects().iter() {
+            let versions = || suspects.versions.iter().map(|it| (it.name.clone(), it.version.clone()));
+            self.suspected.extend(versions());
+            let is_other = |step: &Step| state.nodes().get(&step.node).is_some_and(|node| node.name != suspects.node);
+            let gives_up = |task: &Task| task.steps.values().any(|it| it.phase == Phase::Skipped && !is_other(it));
+            for task in state.open_tasks().filter(|task| task.id != *origin || gives_up(task)) {
+                self.excused.extend(versions().map(|(name, version)| (task.id, name, version)));
+            }
+        }
+    }
+
     fn may_leave_out(&self, patch: &Task, name: &str, version: &str) -> bool {
-        let Some(suspected_by) = self.suspected.get(&(name.to_owned(), version.to_owned())) else { return false };
-        patch.machines.terms.keeps_going
-            || suspected_by.iter().any(|id| *id != patch.id)
-            || patch.steps.values().any(|step| step.phase == Phase::Skipped)
+        let (name, version) = (name.to_owned(), version.to_owned());
+        if patch.machines.terms.keeps_going {
+            self.suspected.contains(&(name, version))
+        } else {
+            self.excused.contains(&(patch.id, name, version))
+        }
     }
 
     /// Checks the machines whose step in a patch has just succeeded.
