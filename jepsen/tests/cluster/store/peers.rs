@@ -1,9 +1,12 @@
 //! Peers that die, return, join and leave.
 
-use rollcall_jepsen::store::{bytes_for, download, messages, offer, upload};
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::Signal;
+use rollcall_jepsen::store::{bytes_for, download, messages, offer, remove, upload};
 
 use super::{MIB, OpenUpload, at, await_copy, file_count, file_of, findings, flip_bit, ident, reason};
-use crate::support::{Peers, done, eventually, fails};
+use crate::support::{Peers, done, eventually, fails, rollcall};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn upload_outlives_the_leader_and_other_peers_catch_up() {
@@ -58,4 +61,28 @@ async fn removal_of_a_peer_copies_its_releases_or_names_them() {
     assert_eq!(reason(download(at(last), &ident(2), 0).await), "copy_missing");
     assert!(!upload(at(last), &ident(2), &lost).await.unwrap().created);
     assert!(download(at(last), &ident(2), 0).await.unwrap() == lost);
+}
+
+/// A stopped peer holds up the search for copies, and the release is removed meanwhile.
+#[tokio::test(flavor = "multi_thread")]
+async fn removal_of_a_peer_needs_no_copy_of_a_release_that_is_removed_meanwhile() {
+    const WAIT_FOR_A_SILENT_PEER: Duration = Duration::from_secs(5);
+    let peers = Peers::of(3);
+    let (leader, bytes) = (peers.await_leader(), bytes_for(1, 1_000));
+    let (asked, leaving) = (&peers.machines[leader], &peers.machines[(leader + 1) % 3]);
+    upload(at(asked), &ident(1), &bytes).await.unwrap();
+    peers.machines.iter().for_each(|machine| await_copy(machine, &bytes));
+    let (programs, endpoint, id) = (peers.programs.clone(), asked.grpc.clone(), peers.peer_at(&leaving.grpc));
+    leaving.signal(Signal::SIGSTOP);
+
+    let began = Instant::now();
+    let removal = std::thread::spawn(move || {
+        rollcall(&programs, &endpoint, &["--timeout", "60s", "cluster", "remove-peer", &id])
+    });
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    peers.machines.iter().for_each(|machine| flip_bit(&file_of(machine, &bytes)));
+    remove(at(asked), &ident(1)).await.unwrap();
+    let was_in_time = began.elapsed() < WAIT_FOR_A_SILENT_PEER;
+    let output = removal.join().unwrap();
+    assert!(output.status.success() || !was_in_time, "{output:?}");
 }

@@ -28,7 +28,12 @@ pub async fn secure_releases(api: &Api, caller: &Caller, leaving: PeerId) -> Res
     if files.is_empty() {
         return Ok(());
     }
-    let short = releases::copy_to_majority(&consensus, &files, &staying).await;
+    let mut short = releases::copy_to_majority(&consensus, &files, &staying).await;
+    if !short.is_empty() {
+        // A release that was removed or has expired meanwhile has lost its copies, and needs none.
+        let latest = api.read(caller, None).await?;
+        short.retain(|(index, _)| latest.state.store().releases().contains_key(releases[*index]));
+    }
     if short.is_empty() {
         return Ok(());
     }
