@@ -127,6 +127,7 @@ impl Layout {
             ends,
             next_release: builder.next_release,
             to_rebuild: Vec::new(),
+            cut_links: Vec::new(),
         };
         hosts.use_doors_of_peers();
         hosts.await_recovery().await?;

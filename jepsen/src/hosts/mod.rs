@@ -71,6 +71,8 @@ pub struct Hosts {
     pub next_release: Binaries,
     /// The names and old ids of peers that must be removed, wiped and added again.
     pub to_rebuild: Vec<(String, u64)>,
+    /// The hosts that no packet reaches, each with the number of the fault.
+    pub cut_links: Vec<(usize, String)>,
 }
 
 impl Hosts {

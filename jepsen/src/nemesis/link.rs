@@ -31,8 +31,8 @@ pub enum LinkFault {
     },
     /// Incoming packets are delayed and reordered.
     Late(Chain, Delayer),
-    /// All packets are dropped, and the peer was killed.
-    HalfOpen(Chain, Pid),
+    /// All packets are dropped, and the peer was killed. It has the number of the fault.
+    HalfOpen(Chain, Pid, usize),
 }
 
 /// The packet delayer's process. Dropping this kills it.
@@ -104,7 +104,7 @@ fn late(number: usize, hosts: &Hosts, name: String, (least, most): (u64, u64)) -
     Ok(installed(what, name, LinkFault::Late(chain, delayer)))
 }
 
-async fn half_open(number: usize, hosts: &Hosts, name: String) -> Result<Begun> {
+async fn half_open(number: usize, hosts: &mut Hosts, name: String) -> Result<Begun> {
     let host = hosts.named(&name)?;
     let process = match host.living() {
         Ok(process) => process,
@@ -112,10 +112,11 @@ async fn half_open(number: usize, hosts: &Hosts, name: String) -> Result<Begun> 
     };
     let chain = Chain::put(number, hosts, &name, Sees::Both, &[Vec::new()], DROP)?;
     host.kill(process).await?;
+    hosts.cut_links.push((number, name.clone()));
     Ok(installed(
         format!("the link of {name} is cut, and SIGKILL of its peer"),
         name,
-        LinkFault::HalfOpen(chain, process),
+        LinkFault::HalfOpen(chain, process, number),
     ))
 }
 
@@ -140,7 +141,8 @@ impl LinkFault {
                 };
                 Effect { is_observed: count > 0 && ended.is_none(), evidence }
             }
-            Self::HalfOpen(chain, process) => {
+            Self::HalfOpen(chain, process, number) => {
+                hosts.cut_links.retain(|(fault, _)| *fault != number);
                 let count = chain.take_out(hosts);
                 let evidence = format!("process {process} is gone, packets dropped: {count}");
                 Effect { is_observed: count > 0, evidence }

@@ -102,6 +102,9 @@ async fn rebuild(hosts: &mut Hosts, name: &str, peer_id: u64, tries: usize) -> R
     if hosts.named(name)?.machine.ailment().is_failing() {
         return Ok(Err("its disk is failing".into()));
     }
+    if hosts.cut_links.iter().any(|(_, host)| host == name) {
+        return Ok(Err("its link is cut".into()));
+    }
     // The change needs the other peers.
     if let Some(why) = hosts.peers.iter().filter(|peer| peer.name() != name).find_map(|peer| peer.living().err()) {
         return Ok(Err(why));
