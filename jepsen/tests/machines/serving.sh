@@ -181,6 +181,18 @@ containerd_follows_its_own_update() {
 
 shop_status() { curl -s --noproxy '*' -H 'Host: shop.example' -o /dev/null -w '%{http_code}\n' "http://10.0.0.${1#m}/"; }
 
+# Apache still serves its earlier configuration, but can't list its virtual hosts. The default site is checked all the same.
+apache_with_a_broken_config_has_unknown_sites() {
+    local broken=$SITE/m2/etc/apache2/conf-enabled/broken.conf rollout
+    echo NoSuchDirective >"$broken"
+    answers 1 'http://127.0.0.1:80/ answered 200 before the turn' run --nodes m2 --yes -- chmod 0 /var/www/html
+    rollout=$(rollcall rollout list -o json | jq -er '.items[0].rollout_id')
+    answers 0 'the sites of apache2.service are unknown: its configuration fails its test' logs "$rollout" m2
+    rollcall rollout stop "$rollout"
+    rm "$broken"
+    on m2 chmod 755 /var/www/html
+}
+
 apache_with_a_broken_php_fails_the_patch() {
     local machine version extension=php8.4-mbstring
     install_from_debian "$MEMBERS" apache2 php8.4-fpm $extension
@@ -196,6 +208,7 @@ apache_with_a_broken_php_fails_the_patch() {
     done
     on_each "$MEMBERS" sh -ec 'a2enmod -q proxy_fcgi ssl; a2enconf -q php8.4-fpm; systemctl restart php8.4-fpm apache2' >/dev/null
     answers 0 succeeded patch --nodes m2 --reboot always --yes
+    apache_with_a_broken_config_has_unknown_sites
     version=$(installed_version m2 $extension)
     publish_copies "$version+1" "sed -i '/^Depends:/s/+1)/)/g' DEBIAN/control; truncate -s 0 usr/lib/php/*/mbstring.so" $extension
     patch_fails 'apache2.service: http://shop.example/ at 127.0.0.1:80 answered 200 before the turn, and now answers 500*https://tls.example/'

@@ -1,7 +1,5 @@
 //! Peers that die, return, join and leave.
 
-use std::time::{Duration, Instant};
-
 use nix::sys::signal::Signal;
 use rollcall_jepsen::store::{bytes_for, download, messages, offer, remove, upload};
 
@@ -66,7 +64,6 @@ async fn removal_of_a_peer_copies_its_releases_or_names_them() {
 /// A stopped peer holds up the search for copies, and the release is removed meanwhile.
 #[tokio::test(flavor = "multi_thread")]
 async fn removal_of_a_peer_needs_no_copy_of_a_release_that_is_removed_meanwhile() {
-    const WAIT_FOR_A_SILENT_PEER: Duration = Duration::from_secs(5);
     let peers = Peers::of(3);
     let (leader, bytes) = (peers.await_leader(), bytes_for(1, 1_000));
     let (asked, leaving) = (&peers.machines[leader], &peers.machines[(leader + 1) % 3]);
@@ -75,14 +72,15 @@ async fn removal_of_a_peer_needs_no_copy_of_a_release_that_is_removed_meanwhile(
     let (programs, endpoint, id) = (peers.programs.clone(), asked.grpc.clone(), peers.peer_at(&leaving.grpc));
     leaving.signal(Signal::SIGSTOP);
 
-    let began = Instant::now();
     let removal = std::thread::spawn(move || {
         rollcall(&programs, &endpoint, &["--timeout", "60s", "cluster", "remove-peer", &id])
     });
-    tokio::time::sleep(Duration::from_secs(1)).await;
-    peers.machines.iter().for_each(|machine| flip_bit(&file_of(machine, &bytes)));
+    eventually("the peer has read the releases", || asked.logged("verifying the stored releases").pop());
     remove(at(asked), &ident(1)).await.unwrap();
-    let was_in_time = began.elapsed() < WAIT_FOR_A_SILENT_PEER;
+    for machine in &peers.machines {
+        // The peers would delete their copies only later.
+        let _ = std::fs::remove_file(file_of(machine, &bytes));
+    }
     let output = removal.join().unwrap();
-    assert!(output.status.success() || !was_in_time, "{output:?}");
+    assert!(output.status.success(), "{output:?}");
 }

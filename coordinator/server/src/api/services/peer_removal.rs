@@ -28,6 +28,7 @@ pub async fn secure_releases(api: &Api, caller: &Caller, leaving: PeerId) -> Res
     if files.is_empty() {
         return Ok(());
     }
+    tracing::info!(peer = leaving.0, releases = files.len(), "verifying the stored releases before a peer is removed");
     let mut short = releases::copy_to_majority(&consensus, &files, &staying).await;
     if !short.is_empty() {
         // A release that was removed or has expired meanwhile has lost its copies, and needs none.

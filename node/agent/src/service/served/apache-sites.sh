@@ -52,4 +52,11 @@ print_routes() {
         }'
 }
 
-{ print_apache; print_line -DDUMP_VHOSTS; } | run_test 2>/dev/null | print_routes | awk -f "$ROLLCALL_PKG_PATH/sites.awk"
+dump_status=0
+virtual_hosts=$({ print_apache; print_line -DDUMP_VHOSTS; } | run_test 2>/dev/null) || dump_status=$?
+# Without a dump, each port still has its default site.
+print_line "$virtual_hosts" | print_routes | awk -f "$ROLLCALL_PKG_PATH/sites.awk"
+if [ "$dump_status" != 0 ]; then
+    echo "its configuration fails its test, so only the default site of each port is checked"
+    exit 1
+fi

@@ -7,6 +7,7 @@ use rollcall_ident::{Accepted, Millis};
 use rollcall_packages::{Breakage, CheckTime, Container, Folders, has_quit_by_itself};
 use tokio::time::Instant;
 
+use super::proxies::DeclaredSites;
 use super::record::{Served, file_in};
 use super::{LOOK_LIMIT, broken_config, proxies, require_served_again};
 use crate::context::node::NodeContext;
@@ -241,7 +242,8 @@ impl MachineCheck<'_> {
         let mut failed_sites = sites.find_failures().await;
         for (unit, problems) in &mut failed_sites {
             if let Some(program) = open.valid_configs.get(unit).filter(|_| open.excuses_stops)
-                && let Ok(declared) = proxies::sites_of(self.node, &mut bus, unit, program).await
+                && let DeclaredSites { known: declared, why_incomplete: None } =
+                    proxies::sites_of(self.node, &mut bus, unit, program).await
             {
                 // A command may remove a site on purpose.
                 problems.retain(|(site, _)| declared.iter().any(|it| it == site || it.with_tls() == *site));

@@ -168,10 +168,10 @@ async fn note_sites(node: &NodeContext, units: &[RunningUnit], turn: TurnOfWork<
     let mut bus = Bus::default();
     let (mut declared, mut unknown) = (BTreeMap::new(), Vec::new());
     for unit in units.iter().filter(|unit| unit.is_steady) {
-        match proxies::sites_of(node, &mut bus, &unit.name, &unit.program).await {
-            Ok(sites) if sites.is_empty() => {}
-            Ok(sites) => _ = declared.insert(unit.name.clone(), sites),
-            Err(why) => unknown.push(format!("the sites of {} are unknown: {why}", unit.name)),
+        let sites = proxies::sites_of(node, &mut bus, &unit.name, &unit.program).await;
+        unknown.extend(sites.why_incomplete.map(|why| format!("the sites of {} are unknown: {why}", unit.name)));
+        if !sites.known.is_empty() {
+            declared.insert(unit.name.clone(), sites.known);
         }
     }
     note_proxies(node, turn, declared).await?;

@@ -51,28 +51,35 @@ pub(super) async fn await_reloads(units: &[String]) {
     }
 }
 
-/// The sites that the unit's configuration declares. Empty for another program, and if its group decides on them.
-///
-/// # Errors
-/// Why they are unknown.
-pub(super) async fn sites_of(
-    node: &NodeContext,
-    bus: &mut Bus,
-    unit: &str,
-    program: &str,
-) -> Result<Vec<Site>, String> {
+/// The sites that a unit's configuration declares.
+#[derive(Debug, Default)]
+pub(super) struct DeclaredSites {
+    pub(super) known: Vec<Site>,
+    /// Why the unit may have further ones.
+    pub(super) why_incomplete: Option<String>,
+}
+
+/// Finds none for another program, and if the unit's group decides on them.
+pub(super) async fn sites_of(node: &NodeContext, bus: &mut Bus, unit: &str, program: &str) -> DeclaredSites {
+    let unknown = |why| DeclaredSites { known: Vec::new(), why_incomplete: Some(why) };
+    read_sites(node, bus, unit, program).await.unwrap_or_else(unknown)
+}
+
+async fn read_sites(node: &NodeContext, bus: &mut Bus, unit: &str, program: &str) -> Result<DeclaredSites, String> {
     let Some((_, pack, script)) = READERS.iter().find(|(known, ..)| *known == program) else {
-        return Ok(Vec::new());
+        return Ok(DeclaredSites::default());
     };
     let state = bus.peek(unit).await.map_err(|error| error.to_string())?;
     if is_left_to_group(node, &state) {
-        return Ok(Vec::new());
+        return Ok(DeclaredSites::default());
     }
     let end = run_as_server(node, pack, script, &state).await?;
-    if end.exit != Exit::Code(0) {
-        return Err(end.last_line().map_or_else(|| format!("the script that reads them {}", end.exit), str::to_owned));
-    }
-    Ok(end.output.status_lines.get("sites").unwrap_or_default().split_whitespace().filter_map(Site::parse).collect())
+    let printed = end.output.status_lines.get("sites").unwrap_or_default();
+    let failure = || end.last_line().map_or_else(|| format!("the script that reads them {}", end.exit), str::to_owned);
+    Ok(DeclaredSites {
+        known: printed.split_whitespace().filter_map(Site::parse).collect(),
+        why_incomplete: (end.exit != Exit::Code(0)).then(failure),
+    })
 }
 
 /// Whether the health check of the unit's group judges its sites, or the group has `check_sites = false`. No turn waits
