@@ -33,7 +33,8 @@ pub async fn secure_releases(api: &Api, caller: &Caller, leaving: PeerId) -> Res
     if !short.is_empty() {
         // A release that was removed or has expired meanwhile has lost its copies, and needs none.
         let latest = api.read(caller, None).await?;
-        short.retain(|(index, _)| latest.state.store().releases().contains_key(releases[*index]));
+        let recorded_file = |release| Some(latest.state.store().releases().get(release)?.archive.file);
+        short.retain(|(index, _)| recorded_file(releases[*index]) == Some(files[*index]));
     }
     if short.is_empty() {
         return Ok(());

@@ -4,13 +4,16 @@ use std::collections::BTreeMap;
 
 use futures::StreamExt as _;
 use futures::future::join_all;
-use futures::stream::FuturesUnordered;
+use futures::stream::{self, FuturesUnordered};
 use rollcall_ident::PeerId;
 use rollcall_rollout::StoredFile;
 
 use super::{Failures, majority};
 use crate::consensus::raft::Consensus;
 use crate::consensus::storage::CopyError;
+
+/// BOUND: the files that are verified or copied at a time. One by one, many small files would cost a round trip each.
+const FILES_AT_ONCE: usize = 8;
 
 /// The voters, as this peer knows them.
 pub fn voters(consensus: &Consensus) -> Vec<PeerId> {
@@ -64,25 +67,36 @@ pub async fn copy_to_majority(
     files: &[StoredFile],
     voters: &[PeerId],
 ) -> Vec<(usize, Shortfall)> {
-    let (survey, mut short) = (survey(consensus, files).await, Vec::new());
-    for (index, file) in files.iter().enumerate() {
-        let holders = survey.holders(index);
-        if holders.is_empty() {
-            short.push((index, Shortfall::NoCopy));
-            continue;
-        }
-        let complete = |peer: PeerId| {
-            let (holders, answers) = (holders.clone(), survey.0.contains_key(&peer));
-            async move {
-                let silent = || Err(CopyError::Failed("it does not answer".to_owned()));
-                let result = if answers { consensus.ask_to_complete(peer, *file, holders).await } else { silent() };
-                Some((peer, result.err()?))
-            }
-        };
-        let failures: Vec<_> = join_all(voters.iter().copied().map(complete)).await.into_iter().flatten().collect();
-        if voters.len() - failures.len() < majority(voters.len()) {
-            short.push((index, Shortfall::Failed(Failures(failures))));
-        }
+    let survey = &survey(consensus, files).await;
+    let copy = |index: usize| async move {
+        Some((index, copy_file(consensus, survey, index, files[index], voters).await.err()?))
+    };
+    stream::iter(0..files.len()).map(copy).buffered(FILES_AT_ONCE).filter_map(std::future::ready).collect().await
+}
+
+/// `index` is the file's place in the survey.
+async fn copy_file(
+    consensus: &Consensus,
+    survey: &Survey,
+    index: usize,
+    file: StoredFile,
+    voters: &[PeerId],
+) -> Result<(), Shortfall> {
+    let holders = survey.holders(index);
+    if holders.is_empty() {
+        return Err(Shortfall::NoCopy);
     }
-    short
+    let complete = |peer: PeerId| {
+        let (holders, answers) = (holders.clone(), survey.0.contains_key(&peer));
+        async move {
+            let silent = || Err(CopyError::Failed("it does not answer".to_owned()));
+            let result = if answers { consensus.ask_to_complete(peer, file, holders).await } else { silent() };
+            Some((peer, result.err()?))
+        }
+    };
+    let failures: Vec<_> = join_all(voters.iter().copied().map(complete)).await.into_iter().flatten().collect();
+    if voters.len() - failures.len() < majority(voters.len()) {
+        return Err(Shortfall::Failed(Failures(failures)));
+    }
+    Ok(())
 }
