@@ -186,8 +186,8 @@ apache_with_a_broken_config_has_unknown_sites() {
     local broken=$SITE/m2/etc/apache2/conf-enabled/broken.conf rollout
     echo NoSuchDirective >"$broken"
     answers 1 'http://127.0.0.1:80/ answered 200 before the turn' run --nodes m2 --yes -- chmod 0 /var/www/html
-    rollout=$(rollcall rollout list -o json | jq -er '.items[0].rollout_id')
-    answers 0 'the sites of apache2.service are unknown: its configuration fails its test' logs "$rollout" m2
+    rollout=$(last_rollout)
+    answers 0 "the sites of apache2.service are unknown: Apache can't list" logs "$rollout" m2
     rollcall rollout stop "$rollout"
     rm "$broken"
     on m2 chmod 755 /var/www/html
@@ -208,6 +208,7 @@ apache_with_a_broken_php_fails_the_patch() {
     done
     on_each "$MEMBERS" sh -ec 'a2enmod -q proxy_fcgi ssl; a2enconf -q php8.4-fpm; systemctl restart php8.4-fpm apache2' >/dev/null
     answers 0 succeeded patch --nodes m2 --reboot always --yes
+    expect_not '*are unknown*' rollcall logs "$(last_rollout)" m2
     apache_with_a_broken_config_has_unknown_sites
     version=$(installed_version m2 $extension)
     publish_copies "$version+1" "sed -i '/^Depends:/s/+1)/)/g' DEBIAN/control; truncate -s 0 usr/lib/php/*/mbstring.so" $extension
@@ -245,7 +246,7 @@ CONFIG
     done
     eventually expect_not '*.default+( )@(critical|unknown)*' rollcall node list
     answers 1 'answered 200 before the turn, and now answers 404' run --group nginx --yes -- touch /run/gone
-    rollcall rollout stop "$(rollcall rollout list -o json | jq -er '.items[0].rollout_id')"
+    rollcall rollout stop "$(last_rollout)"
     on m2 rm /run/gone
     eventually expect_not '*.default+( )@(critical|unknown)*' rollcall node list
 }

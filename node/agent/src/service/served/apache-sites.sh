@@ -57,6 +57,6 @@ virtual_hosts=$({ print_apache; print_line -DDUMP_VHOSTS; } | run_test 2>/dev/nu
 # Without a dump, each port still has its default site.
 print_line "$virtual_hosts" | print_routes | awk -f "$ROLLCALL_PKG_PATH/sites.awk"
 if [ "$dump_status" != 0 ]; then
-    echo "its configuration fails its test, so only the default site of each port is checked"
+    echo "Apache can't list its virtual hosts (exit code $dump_status), so only the default site of each port is checked. See apachectl -S"
     exit 1
 fi

@@ -7,14 +7,13 @@ use rollcall_ident::{Accepted, Millis};
 use rollcall_packages::{Breakage, CheckTime, Container, Folders, has_quit_by_itself};
 use tokio::time::Instant;
 
-use super::proxies::DeclaredSites;
 use super::record::{Served, file_in};
 use super::{LOOK_LIMIT, broken_config, proxies, require_served_again};
 use crate::context::node::NodeContext;
 use crate::host::backoff::Backoff;
 use crate::host::systemd::{Bus, until_booted};
 use crate::host::task::spawn_blocking;
-use crate::service::sites::AwaitedSites;
+use crate::service::sites::{AwaitedSites, DeclaredSites};
 use crate::tools::package_worker::{Question, ask};
 use crate::tools::unit_check::{UnitsFailure, begin_soak, check_units};
 

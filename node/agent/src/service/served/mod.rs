@@ -169,9 +169,9 @@ async fn note_sites(node: &NodeContext, units: &[RunningUnit], turn: TurnOfWork<
     let (mut declared, mut unknown) = (BTreeMap::new(), Vec::new());
     for unit in units.iter().filter(|unit| unit.is_steady) {
         let sites = proxies::sites_of(node, &mut bus, &unit.name, &unit.program).await;
-        unknown.extend(sites.why_incomplete.map(|why| format!("the sites of {} are unknown: {why}", unit.name)));
-        if !sites.known.is_empty() {
-            declared.insert(unit.name.clone(), sites.known);
+        unknown.extend(sites.why_incomplete.iter().map(|why| format!("the sites of {} are unknown: {why}", unit.name)));
+        if !sites.known.is_empty() || sites.why_incomplete.is_some() {
+            declared.insert(unit.name.clone(), sites);
         }
     }
     note_proxies(node, turn, declared).await?;

@@ -10,6 +10,7 @@ use crate::context::node::NodeContext;
 use crate::host::process::{Exit, read_stat};
 use crate::host::systemd::{Bus, UnitState};
 use crate::service::built_in_script::run_as_server;
+use crate::service::sites::DeclaredSites;
 use crate::tools::site::Site;
 
 const BY_PACK: &str = r#". "$ROLLCALL_PKG_PATH/lib.sh" && report_sites"#;
@@ -49,14 +50,6 @@ pub(super) async fn await_reloads(units: &[String]) {
             }
         }
     }
-}
-
-/// The sites that a unit's configuration declares.
-#[derive(Debug, Default)]
-pub(super) struct DeclaredSites {
-    pub(super) known: Vec<Site>,
-    /// Why the unit may have further ones.
-    pub(super) why_incomplete: Option<String>,
 }
 
 /// Finds none for another program, and if the unit's group decides on them.

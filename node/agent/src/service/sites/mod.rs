@@ -28,7 +28,7 @@ use crate::service::sample::{DETAIL_BYTES, Sample};
 use crate::tools::site::{Answer, MAX_SITES, Site};
 use first_answers::{FirstAnswer, REDIRECT, Verdict};
 pub(super) use of_proxies::{
-    AwaitedSites, Proxy, TurnOfWork, forget_proxies, note_proxies, proxies_of, require_earlier_answers,
+    AwaitedSites, DeclaredSites, Proxy, TurnOfWork, forget_proxies, note_proxies, proxies_of, require_earlier_answers,
     take_over_proxies,
 };
 use record::{SiteRecord, file_of, take_over_file_of_service};

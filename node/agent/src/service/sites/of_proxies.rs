@@ -22,6 +22,44 @@ pub(crate) struct Proxy {
     /// All its sites. A redirect may lead to any of them.
     sites: Vec<Site>,
     first_answers: Vec<FirstAnswer>,
+    /// Its configuration may declare further sites.
+    #[serde(default)]
+    is_incomplete: bool,
+}
+
+impl Proxy {
+    /// A retry keeps the sites of its first try. If that one could not list them all, the present ones count too.
+    fn continue_try(&mut self, first_try: Self) {
+        if first_try.is_incomplete {
+            self.prefer_answers_of(first_try);
+        } else {
+            *self = first_try;
+        }
+    }
+
+    /// Requires the answers of earlier work, except those of sites that are known to be no longer declared.
+    fn require_answers_of(&mut self, mut earlier: Self) {
+        if !self.is_incomplete {
+            earlier.sites.clear();
+            earlier.first_answers.retain(|first| self.sites.contains(&first.site));
+        }
+        self.prefer_answers_of(earlier);
+    }
+
+    fn prefer_answers_of(&mut self, mut earlier: Self) {
+        earlier.sites.retain(|site| !self.sites.contains(site));
+        self.sites.extend(earlier.sites);
+        self.first_answers.retain(|own| !earlier.first_answers.iter().any(|first| first.site == own.site));
+        self.first_answers.extend(earlier.first_answers);
+    }
+}
+
+/// The sites that a unit's configuration declares.
+#[derive(Debug, Default)]
+pub(crate) struct DeclaredSites {
+    pub known: Vec<Site>,
+    /// Why the unit may have further ones.
+    pub why_incomplete: Option<String>,
 }
 
 /// The turn for which the first answers are taken.
@@ -40,19 +78,21 @@ pub(crate) struct TurnOfWork<'a> {
 pub(crate) async fn note_proxies(
     node: &NodeContext,
     turn: TurnOfWork<'_>,
-    declared: BTreeMap<String, Vec<Site>>,
+    declared: BTreeMap<String, DeclaredSites>,
 ) -> Result<(), String> {
     let mut proxies = BTreeMap::new();
-    for (unit, mut sites) in declared {
+    for (unit, DeclaredSites { known: mut sites, why_incomplete }) in declared {
         let mut first = FirstAnswers::default();
         first.begin_turn(Fence::default(), &ask_and_correct(&mut sites).await);
         if turn.is_strict {
             first.make_strict(&ask_all(first.redirecting(), &sites, FIRST_LIMIT).await);
         }
-        proxies.insert(unit, Proxy { sites, first_answers: first.entries });
+        proxies.insert(unit, Proxy { sites, first_answers: first.entries, is_incomplete: why_incomplete.is_some() });
     }
     let note = |record: &mut SiteRecord| {
-        proxies.extend(record.proxies.remove(turn.work).filter(|_| turn.is_retry).unwrap_or_default());
+        for (unit, first_try) in record.proxies.remove(turn.work).filter(|_| turn.is_retry).unwrap_or_default() {
+            proxies.entry(unit).or_insert_with(|| first_try.clone()).continue_try(first_try);
+        }
         if !proxies.is_empty() {
             record.proxies.insert(turn.work.to_owned(), proxies);
         }
@@ -81,11 +121,9 @@ pub(crate) fn require_earlier_answers(
     }
     let require = |record: &mut SiteRecord| {
         let proxies = record.proxies.entry(work.to_owned()).or_default();
-        for (unit, mut before) in earlier {
+        for (unit, before) in earlier {
             if let Some(present) = proxies.get_mut(&unit) {
-                before.first_answers.retain(|first| present.sites.contains(&first.site));
-                present.first_answers.retain(|own| !before.first_answers.iter().any(|first| first.site == own.site));
-                present.first_answers.extend(before.first_answers);
+                present.require_answers_of(before);
             } else if is_required(&unit) {
                 proxies.insert(unit, before);
             }
@@ -145,7 +183,7 @@ impl AwaitedSites {
     /// Describes the failures of each unit that has any. A site that has answered gets no further request.
     pub async fn find_failures(&mut self) -> BTreeMap<String, Vec<(Site, String)>> {
         let mut failures: BTreeMap<String, Vec<(Site, String)>> = BTreeMap::new();
-        for (unit, Proxy { sites, first_answers }) in &mut self.0 {
+        for (unit, Proxy { sites, first_answers, .. }) in &mut self.0 {
             for Judged { entry, failure } in judge(std::mem::take(first_answers), sites).await {
                 if let Some(failure) = failure {
                     failures.entry(unit.clone()).or_default().push((entry.site.clone(), failure));
@@ -168,4 +206,41 @@ pub(crate) fn take_over_proxies(
 ) -> Result<(), String> {
     let take_over = |record: &mut SiteRecord| _ = record.proxies.insert(work.to_owned(), proxies);
     SiteRecord::update(&file_of(node), take_over).map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Its sites are at these ports, and have all answered with `status`.
+    fn proxy(ports: &[u16], status: u16) -> Proxy {
+        let sites = Vec::from_iter(ports.iter().map(|port| Site::parse(&format!("http://127.0.0.1:{port}")).unwrap()));
+        let mut first = FirstAnswers::default();
+        first.begin_turn(Fence(1), &Vec::from_iter(sites.iter().map(|site| (site.clone(), Answer::Status(status)))));
+        Proxy { sites, first_answers: first.entries, is_incomplete: false }
+    }
+
+    fn incomplete(proxy: Proxy) -> Proxy {
+        Proxy { is_incomplete: true, ..proxy }
+    }
+
+    #[test]
+    fn rollback_drops_an_earlier_site_only_if_all_present_sites_are_known() {
+        let (earlier, mut present) = (proxy(&[1, 2], 200), proxy(&[1], 404));
+        let mut partly_known = incomplete(present.clone());
+        present.require_answers_of(earlier.clone());
+        assert_eq!(present, proxy(&[1], 200));
+        partly_known.require_answers_of(earlier.clone());
+        assert_eq!(partly_known, incomplete(earlier));
+    }
+
+    #[test]
+    fn retry_adds_the_sites_that_its_first_try_could_not_list() {
+        let (first_try, mut retry) = (proxy(&[1], 200), proxy(&[1, 2], 404));
+        let mut after_repair = retry.clone();
+        retry.continue_try(first_try.clone());
+        assert_eq!(retry, first_try);
+        after_repair.continue_try(incomplete(first_try.clone()));
+        assert_eq!(after_repair.first_answers, [proxy(&[2], 404).first_answers, first_try.first_answers].concat());
+    }
 }
