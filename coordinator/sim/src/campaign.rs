@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 
-/// BOUND: the CPU time of a run. A normal run takes seconds, and a busy loop never ends. Unlike wall time, CPU time
-/// does not depend on the machine's load.
-const CPU_LIMIT: Duration = Duration::from_secs(60);
+/// BOUND: the CPU time of a run, which catches a busy loop. A normal run takes seconds, or up to a minute without
+/// optimisation. CPU time depends far less on the machine's load than wall time does.
+const CPU_LIMIT: Duration = Duration::from_secs(300);
 
 /// BOUND: the wall time of a run, which catches one that blocks.
 const WALL_LIMIT: Duration = Duration::from_secs(1_800);
