@@ -189,8 +189,10 @@ apache_with_a_broken_config_has_unknown_sites() {
     rollout=$(last_rollout)
     answers 0 "the sites of apache2.service are unknown: Apache can't list" logs "$rollout" m2
     rollcall rollout stop "$rollout"
-    rm "$broken"
     on m2 chmod 755 /var/www/html
+    pending_library libunchecked m2
+    answers 0 'not fully checked: the sites of apache2.service are unknown' patch --nodes m2 --yes
+    rm "$broken"
 }
 
 apache_with_a_broken_php_fails_the_patch() {

@@ -171,6 +171,7 @@ pub fn patch_plan(plan: PatchPlan) -> v1::PatchPlan {
         failed_scripts: plan.failed_scripts.0,
         put_off: plan.put_off.0.iter().map(|text| mask_secrets(text)).collect(),
         differences: plan.differences.0,
+        unchecked: plan.unchecked.0.iter().map(|text| mask_secrets(text)).collect(),
         matched_patterns: plan.matched_patterns.0,
         new_config_files: plan.new_config_files.0,
         dead_sources: plan.dead_sources.0.iter().map(|text| mask_secrets(text)).collect(),

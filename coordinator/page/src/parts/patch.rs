@@ -151,6 +151,7 @@ pub fn plan(plan: &v1::PatchPlan) -> Html {
         ("Does not reboot for", line(plan.reboot_left_out.clone()), 0),
         ("New configuration to merge", plan.new_config_files.clone(), 0),
         ("Not as before", plan.differences.clone(), 0),
+        ("Not checked", plan.unchecked.clone(), 0),
         ("Not applied", plan.put_off.clone(), 0),
         ("Failed scripts", plan.failed_scripts.clone(), 0),
         ("Unknown updates", plan.dead_sources.clone(), 0),

@@ -78,9 +78,10 @@ pub struct NodeContext {
 }
 
 impl NodeContext {
-    /// None below the feature level at which the cluster can store them. The package log has them in any case.
-    pub(crate) fn reportable_differences(&self, differences: Vec<String>) -> Vec<String> {
-        if rollcall_ident::Feature::OneWayBack.is_in(*self.feature_level.borrow()) { differences } else { Vec::new() }
+    /// What a rollback has left different, or what a turn could not check. None below the feature level at which the cluster
+    /// can store them. The turn's logs have them in any case.
+    pub(crate) fn reportable_remarks(&self, remarks: Vec<String>) -> Vec<String> {
+        if rollcall_ident::Feature::OneWayBack.is_in(*self.feature_level.borrow()) { remarks } else { Vec::new() }
     }
 
     /// Completes once the data folder is known to belong to this node.

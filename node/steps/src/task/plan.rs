@@ -46,6 +46,8 @@ pub struct PatchPlan {
     pub put_off: Warnings,
     /// After a rollback's turn: how the files still differ from those before the patch.
     pub differences: Warnings,
+    /// After its turn: what the turn could not check, such as sites or containers that it could not list.
+    pub unchecked: Warnings,
     /// Those of the rules' patterns that match an installed package.
     pub matched_patterns: Warnings,
 }

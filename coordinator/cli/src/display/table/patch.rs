@@ -166,6 +166,7 @@ pub fn plan_text(page: &Page, plan: &PatchPlanView) -> String {
         (!plan.new_config_files.is_empty())
             .then(|| format!("new configuration to merge: {}", some_of(page, &plan.new_config_files, ", "))),
         (!plan.differences.is_empty()).then(|| format!("not as before: {}", plan.differences.join(", and "))),
+        (!plan.unchecked.is_empty()).then(|| format!("not fully checked: {}", plan.unchecked.join("; "))),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join("; ")
 }

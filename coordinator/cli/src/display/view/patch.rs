@@ -37,6 +37,8 @@ pub struct PatchPlanView {
     pub put_off: Vec<String>,
     /// After a rollback's turn: how the files still differ from those before the patch.
     pub differences: Vec<String>,
+    /// After its turn: what the turn could not check, such as sites or containers that it could not list.
+    pub unchecked: Vec<String>,
     #[serde(skip)]
     pub has_work: bool,
 }
@@ -126,6 +128,7 @@ impl From<v1::PatchPlan> for PatchPlanView {
             failed_scripts: plan.failed_scripts,
             put_off: plan.put_off,
             differences: plan.differences,
+            unchecked: plan.unchecked,
             has_work,
         }
     }

@@ -80,6 +80,9 @@ pub enum LeftReason {
     Staging(Box<super::StagingWait>),
     /// The package belongs to a group with members in a following schedule, which upgrades it whole.
     LeftToFollower { group: GroupName, follower: ScheduleName },
+    /// The turn could not list the machine's sites or containers, so it has not checked them. Remedy: Check them by hand, and
+    /// remove the cause.
+    Unchecked(Vec<String>),
 }
 
 impl LeftReason {
@@ -152,6 +155,7 @@ impl fmt::Display for LeftReason {
                 return write!(f, "it was rebooted after two nights of waiting, which has ended {}", jobs.join(", "));
             }
             Self::FailedUnits(units) => return write!(f, "units have failed after a patch: {}", units.join(", ")),
+            Self::Unchecked(gaps) => return write!(f, "it was not fully checked: {}", gaps.join("; ")),
             Self::MissingKernel(kernel) => return kernel.fmt(f),
             Self::Staging(wait) => return wait.fmt(f),
             Self::LeftToFollower { group, follower } => {

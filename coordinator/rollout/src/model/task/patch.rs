@@ -84,6 +84,8 @@ pub struct PatchPlan {
     pub put_off: Vec<String>,
     /// After a rollback's turn: how the files still differ from those before the patch. Since feature level 11.
     pub differences: Vec<String>,
+    /// After its turn: what the turn could not check, such as sites or containers that it could not list. Since feature level 11.
+    pub unchecked: Vec<String>,
 }
 
 /// One package of a [`PatchPlan`].
@@ -170,7 +172,7 @@ record! { PatchPlan {
     optional: [
         1 platform, 2 changes, 3 more_change_count, 4 left_out, 5 more_left_out_count, 6 groups, 7 restarted_units,
         8 listed_units, 9 reboot, 10 reboot_left_out, 11 removed, 12 warnings, 13 new_config_files, 14 dead_sources,
-        15 failed_scripts, 16 put_off, 17 differences,
+        15 failed_scripts, 16 put_off, 17 differences, 18 unchecked,
     ],
 }}
 

@@ -91,6 +91,7 @@ impl Leftover<'_> {
             | LeftReason::OldCode(_)
             | LeftReason::NewConfigFiles(_)
             | LeftReason::InterruptedJobs(_)
+            | LeftReason::Unchecked(_)
             | LeftReason::FailedScripts(_) => false,
         }
     }

@@ -279,6 +279,7 @@ impl MachineFacts<'_> {
         let failed_units = losses.filter_map(|loss| Some(format!("{} ({})", loss.names.join(", "), loss.patch?)));
         [
             first_of(Some(&failed_units.collect())).map(LeftReason::FailedUnits),
+            first_of(self.plan.map(|plan| &plan.unchecked)).map(LeftReason::Unchecked),
             reboot.map(LeftReason::RebootDue),
             first_of(scan.map(|scan| &scan.interrupted_jobs)).map(LeftReason::InterruptedJobs),
             first_of(self.plan.map(|plan| &plan.failed_scripts)).map(LeftReason::FailedScripts),

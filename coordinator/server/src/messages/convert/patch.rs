@@ -252,6 +252,7 @@ pub fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
         failed_scripts,
         put_off,
         differences,
+        unchecked,
         matched_patterns: _,
     } = plan;
     at_most("groups", groups.len(), MAX_SERVICES)?;
@@ -273,6 +274,7 @@ pub fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
         dead_sources: sentences(&dead_sources),
         put_off: sentences(&put_off),
         differences: sentences(&differences),
+        unchecked: sentences(&unchecked),
         warnings: warnings
             .into_iter()
             .take(MAX_PENDING_ITEMS)
@@ -325,6 +327,7 @@ pub(super) fn plan(plan: &PatchPlan) -> v1::PatchPlan {
         failed_scripts: plan.failed_scripts,
         put_off: plan.put_off,
         differences: plan.differences,
+        unchecked: plan.unchecked,
         matched_patterns: Vec::new(),
     }
 }

@@ -93,9 +93,9 @@ async fn note_served(
     let work = served.rollout.clone();
     let turn = TurnOfWork { work: &work, is_retry: earlier.is_open_for(&work), is_strict: !leeway.is_own_release };
     let containers = ask::<Containers>(Question::Containers, LOOK_LIMIT);
-    let (containers, mut unknown) =
+    let (containers, unknown_sites) =
         tokio::try_join!(containers, note_units(node, leeway, turn, &mut served)).map_err(failed)?;
-    unknown.extend(containers.unknown);
+    served.unknown = unknown_sites.into_iter().chain(containers.unknown).collect();
     served.containers = containers.kept;
     served.containers.retain(|it| it.unit.as_ref().is_none_or(|unit| !leeway.unchecked_units.contains(unit)));
     let replaced_work = earlier.rollout.clone();
@@ -112,7 +112,13 @@ async fn note_served(
         forget_proxies(node, &replaced_work);
     }
     tracing::info!(rollout = served.rollout, took = ?begun.elapsed(), "noted what the machine serves");
-    Ok(unknown)
+    Ok(served.unknown.into_iter().collect())
+}
+
+/// What the turns of this work could not list, and thus have not checked.
+pub(crate) fn unknown_in_note(folders: &Folders, work: &str) -> Vec<String> {
+    let served = Served::load(&file_in(folders)).unwrap_or_default().filter(|served| served.rollout == work);
+    served.into_iter().flat_map(|served| served.unknown).collect()
 }
 
 /// Notes what the machine serves now, and journals its running units. Returns what stays unknown, and is thus not checked.

@@ -36,7 +36,13 @@ pub(super) struct Served {
     /// The units that were dead at the note, and that must run again, because they ran before earlier work.
     #[serde(default)]
     pub revived: BTreeSet<String>,
+    /// What could not be listed, and is thus not checked. One sentence for each.
+    #[serde(default)]
+    pub unknown: BTreeSet<String>,
 }
+
+/// Begins a sentence in [`Served::unknown`] that only held for an earlier turn of the work.
+const IN_EARLIER_TURN: &str = "in an earlier turn: ";
 
 pub(super) fn file_in(folders: &Folders) -> PathBuf {
     folders.records.join("served.json")
@@ -76,6 +82,14 @@ impl Served {
 
     /// Keeps what an earlier try of the rollout has noted and not got back, because that try may have broken it.
     pub fn inherit(&mut self, earlier: Self) {
+        // What an earlier turn could not list, it may have broken unnoticed.
+        let is_same_work = earlier.rollout == self.rollout;
+        for sentence in earlier.unknown.iter().filter(|_| is_same_work) {
+            let sentence = sentence.trim_start_matches(IN_EARLIER_TURN);
+            if !self.unknown.contains(sentence) {
+                self.unknown.insert(format!("{IN_EARLIER_TURN}{sentence}"));
+            }
+        }
         if !earlier.is_open_for(&self.rollout) {
             return;
         }
@@ -111,6 +125,24 @@ mod tests {
         assert_eq!(ports_after(with_port("r1", 443)), [80, 443]);
         assert_eq!(ports_after(with_port("r0", 443)), [80]);
         assert_eq!(ports_after(Served { was_back: true, ..with_port("r1", 443) }), [80]);
+    }
+
+    #[test]
+    fn what_a_turn_could_not_list_stays_unknown_for_the_same_work() {
+        let note = |rollout: &str, unknown: &[&str]| Served {
+            rollout: rollout.to_owned(),
+            unknown: unknown.iter().map(ToString::to_string).collect(),
+            ..Served::default()
+        };
+        let after = |earlier: Served, mut served: Served| {
+            served.inherit(earlier);
+            served
+        };
+        let second = after(note("r1", &["sites"]), note("r1", &[]));
+        assert_eq!(second, note("r1", &["in an earlier turn: sites"]));
+        assert_eq!(after(second.clone(), note("r1", &[])), second);
+        assert_eq!(after(second.clone(), note("r1", &["sites"])), note("r1", &["sites"]));
+        assert_eq!(after(second, note("r2", &[])), note("r2", &[]));
     }
 
     #[test]

@@ -48,8 +48,8 @@ impl ServiceContext {
         }
         let instance = self.process.borrow().instance.clone();
         let found = ask(Question::Stale(packages, instance.as_ref().map(|instance| instance.pid)), LIMIT).await?;
-        let differences = self.node.reportable_differences(self.package_folders().differences(None));
-        let staying_versions = self.node.reportable_differences(self.package_folders().staying_versions());
+        let differences = self.node.reportable_remarks(self.package_folders().differences(None));
+        let staying_versions = self.node.reportable_remarks(self.package_folders().staying_versions());
         let view = StaleView { instance, found, differences, staying_versions };
         self.packages.stale.send_replace(view.clone());
         Ok(Some(view))

@@ -74,7 +74,7 @@ impl Host {
     /// its update missing from the patch. `held` leaves out one more update. With `harmless-script`, a package's script
     /// fails, and the installation succeeds. `risky` refuses the turn. With `falls-back`, a reboot tries the packages named
     /// `linux-*` in vain: by a panic or with `no-peer`, and with `alike` the old kernel is no better. With `puts-off`,
-    /// a plan leaves a restart out.
+    /// a plan leaves a restart out. With `unknown-sites`, the turn could not list the sites.
     ///
     /// While `PACKAGE[=VERSION]` is installed, its script fails with `script:` before it, a unit with `breaks:`, and the first group's
     /// service with `sickens:`. `names:` makes it the evidence, and `no-copy:` keeps it from going back. A rollback does not plan with
@@ -272,6 +272,7 @@ impl Host {
         }
         let mut done = std::mem::take(&mut self.needs);
         done.failed_scripts.extend(self.goes("harmless-script").then(|| "libssl3: exit code 1".to_owned()));
+        done.unchecked.extend(self.goes("unknown-sites").then(|| "the sites of apache2 are unknown".to_owned()));
         self.needs.platform.clone_from(&done.platform);
         if std::mem::take(&mut self.hides_reboot) {
             self.needs.reboot = "reboot-required".to_owned();

@@ -206,9 +206,21 @@ fn mail_about_a_failed_script() -> Log {
     fleet.world.log
 }
 
+#[test]
+fn result_names_what_a_turn_could_not_check() {
+    night_with_unknown_sites();
+}
+
+fn night_with_unknown_sites() -> Log {
+    let mut fleet = fleet_with("2nd-tue 03:00 3h");
+    fleet.expect("needs abcd redis.default; job a unknown-sites; clock 8d; clock 3h");
+    fleet.expect("schedule work; settle; schedule scans; ? schedule last => a: it was not fully checked: the sites of");
+    fleet.world.log
+}
+
 /// The logs to record, beside those of the scenarios.
 pub fn logs() -> Vec<Log> {
-    vec![schedule_across_the_raise(), mail_about_a_failed_script()]
+    vec![schedule_across_the_raise(), mail_about_a_failed_script(), night_with_unknown_sites()]
 }
 
 #[test]

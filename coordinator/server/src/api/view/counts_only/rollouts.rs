@@ -118,6 +118,7 @@ fn plan(mut whole: v1::PatchPlan) -> v1::PatchPlan {
         failed_scripts: number(&whole.failed_scripts, "script"),
         put_off: number(&whole.put_off, "change"),
         differences: number(&whole.differences, "difference"),
+        unchecked: number(&whole.unchecked, "gap"),
         reboot: if_set(&whole.reboot, HIDDEN_CAUSE),
         reboot_left_out: if_set(&whole.reboot_left_out, HIDDEN_CAUSE),
         ..keep! { whole => PatchPlan { more_changes, more_left_out, groups } }

@@ -13,7 +13,7 @@ use rollcall_steps::{
 use crate::duties::task::TaskRunner;
 use crate::duties::task::planner::{Planner, without_containers};
 use crate::host::systemd::{self, Bus, until_booted};
-use crate::service::served::check_configs;
+use crate::service::served::{check_configs, unknown_in_note};
 use crate::tools::package_worker::{Question, ask};
 
 /// BOUND: the restarts of the units that belong to no group.
@@ -110,7 +110,7 @@ impl TaskRunner {
         Ok(TaskEvent::Ended(TaskOutcome::Done(Some(done))))
     }
 
-    /// Adds the new configuration files, the failed scripts and the differences after a rollback to what the patch has done.
+    /// Adds the new configuration files, the failed scripts, the differences after a rollback and the unchecked things.
     fn success(&self, order: &TaskOrder, plan: PatchPlan, check: &PatchCheck) -> PatchPlan {
         let files = check.new_config_files.clone();
         if !files.is_empty() {
@@ -124,9 +124,11 @@ impl TaskRunner {
             );
         }
         check.differences.iter().for_each(|sentence| self.say(order.id, &format!("after the rollback, {sentence}")));
-        let differences = Warnings(self.node.reportable_differences(check.differences.clone()));
+        let differences = Warnings(self.node.reportable_remarks(check.differences.clone()));
+        let unknown = unknown_in_note(&self.folder.packages(), &order.noted_patch().to_string());
+        let unchecked = Warnings(self.node.reportable_remarks(unknown));
         let (new_config_files, failed_scripts) = (Warnings(files), Warnings(scripts));
-        PatchPlan { new_config_files, failed_scripts, differences, ..plan }
+        PatchPlan { new_config_files, failed_scripts, differences, unchecked, ..plan }
     }
 
     /// A reboot restarts every service, so each must pass the checks of a restart.
