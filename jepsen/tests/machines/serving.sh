@@ -192,6 +192,7 @@ apache_with_a_broken_config_has_unknown_sites() {
     on m2 chmod 755 /var/www/html
     pending_library libunchecked m2
     answers 0 'not fully checked: the sites of apache2.service are unknown' patch --nodes m2 --yes
+    answers 0 '1 update; not fully checked' rollout status "$(last_rollout)"
     rm "$broken"
 }
 

@@ -59,6 +59,7 @@ fn left_undone(plan: &PatchPlanView) -> String {
             .then(|| format!("; {} on replaced files", counted(plan.listed_units.len(), "unit"))),
         plan.reboot_left_out.as_ref().map(|_| "; a reboot is due".to_owned()),
         (!plan.dead_sources.is_empty()).then(|| "; the updates of a source are unknown".to_owned()),
+        (!plan.unchecked.is_empty()).then(|| "; not fully checked".to_owned()),
     ];
     clauses.into_iter().flatten().collect()
 }
