@@ -12,8 +12,11 @@ use super::{Failures, majority};
 use crate::consensus::raft::Consensus;
 use crate::consensus::storage::CopyError;
 
-/// BOUND: the files that are verified or copied at a time. One by one, many small files would cost a round trip each.
-const FILES_AT_ONCE: usize = 8;
+/// BOUND: the small files that are verified or copied at a time. One by one, they would cost a round trip each.
+const SMALL_FILES_AT_ONCE: usize = 8;
+
+/// Larger files go one at a time, because the deadline of a copy assumes that it has the link to itself.
+const SMALL_FILE_BYTES: u64 = 1 << 20;
 
 /// The voters, as this peer knows them.
 pub fn voters(consensus: &Consensus) -> Vec<PeerId> {
@@ -71,7 +74,10 @@ pub async fn copy_to_majority(
     let copy = |index: usize| async move {
         Some((index, copy_file(consensus, survey, index, files[index], voters).await.err()?))
     };
-    stream::iter(0..files.len()).map(copy).buffered(FILES_AT_ONCE).filter_map(std::future::ready).collect().await
+    let (small, large): (Vec<_>, Vec<_>) =
+        (0..files.len()).partition(|index| files[*index].size_bytes <= SMALL_FILE_BYTES);
+    let results = stream::iter(small).map(copy).buffered(SMALL_FILES_AT_ONCE).chain(stream::iter(large).then(copy));
+    results.filter_map(std::future::ready).collect().await
 }
 
 /// `index` is the file's place in the survey.
