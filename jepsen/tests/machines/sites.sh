@@ -145,6 +145,14 @@ nginx_is_judged_in_the_turns_of_others() {
 }
 
 # The login page is behind a redirect. The command's reload returns before the new workers answer.
+# sites_are_unknown_without UNIT FILE: the server on m2 goes on with the configuration that it has read.
+sites_are_unknown_without() {
+    expect_not '*are unknown*' rollcall run --nodes m2 --yes -- true
+    on m2 mv "$2" "$2.away"
+    answers 0 "the sites of $1.service are unknown: the agent can't read $2" run --nodes m2 --yes -- true
+    on m2 mv "$2.away" "$2"
+}
+
 nginx_without_a_group_is_judged_after_a_reload_and_in_each_retry() {
     local MEMBERS="m1 m2" run failure='http://127.0.0.1:8082/ answered 401 before the turn, and now answers 502'
     local breaks='echo "return 502;" >/etc/nginx/login.conf' repairs='echo "return 401;" >/etc/nginx/login.conf'
@@ -155,6 +163,7 @@ nginx_without_a_group_is_judged_after_a_reload_and_in_each_retry() {
     on m2 sh -ec "$repairs; systemctl restart nginx; sed -i '1i serving_deadline = \"2s\"' /etc/rollcall/node.toml"
     on m2 systemctl restart rollcall-node
     eventually answers 0 succeeded run --nodes m2 --yes -- true
+    sites_are_unknown_without nginx /etc/nginx/nginx.conf
     for _ in 1 2 3; do
         answers 1 "$failure" run --nodes m2 --yes -- sh -c "$breaks; systemctl reload nginx"
         answers 1 "$failure" rollout retry "$(last_rollout)" --watch --fail-on-pause --timeout 2m
@@ -193,6 +202,7 @@ haproxy_is_judged_unless_the_setting_is_off() {
     local MEMBERS="m1 m2" failure='http://shop.example/ at 127.0.0.1:80 answered 403 before the turn, and now answers 500'
     start_cluster
     start_haproxy_with_local_backends
+    sites_are_unknown_without haproxy /etc/haproxy/haproxy.cfg
     answers 0 healthy adopt nginx --nodes m2 --pack nginx --set check_port=8080 --yes
     answers 0 healthy discover --adopt --yes
     hurry nginx

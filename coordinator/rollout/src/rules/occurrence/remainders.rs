@@ -364,7 +364,10 @@ fn has_same_cause(earlier: &LeftReason, now: &LeftReason) -> bool {
         (LeftReason::PutOff(earlier), LeftReason::PutOff(now)) => {
             (&earlier.risk, &earlier.subject) == (&now.risk, &now.subject) && earlier.is_reboot_due >= now.is_reboot_due
         }
-        (LeftReason::Skipped(_) | LeftReason::RebootDue(_) | LeftReason::MissingKernel(_), _) => earlier == now,
+        (
+            LeftReason::Skipped(_) | LeftReason::RebootDue(_) | LeftReason::MissingKernel(_) | LeftReason::Unchecked(_),
+            _,
+        ) => earlier == now,
         // Each installation that leaves them is news.
         (LeftReason::NewConfigFiles(_) | LeftReason::FailedScripts(_) | LeftReason::InterruptedJobs(_), _) => false,
         _ => discriminant(earlier) == discriminant(now),

@@ -13,13 +13,14 @@ use crate::service::built_in_script::run_as_server;
 use crate::service::sites::DeclaredSites;
 use crate::tools::site::Site;
 
-const BY_PACK: &str = r#". "$ROLLCALL_PKG_PATH/lib.sh" && report_sites"#;
+const OF_NGINX: &str = include_str!("nginx-sites.sh");
+const OF_HAPROXY: &str = include_str!("haproxy-sites.sh");
 const OF_APACHE: &str = concat!(include_str!("../apache.sh"), include_str!("apache-sites.sh"));
 
 /// By the name of the main process: the pack whose files the script needs, and the script that prints the sites.
 const READERS: [(&str, &str, &str); 4] = [
-    ("nginx", "nginx", BY_PACK),
-    ("haproxy", "haproxy", BY_PACK),
+    ("nginx", "nginx", OF_NGINX),
+    ("haproxy", "haproxy", OF_HAPROXY),
     ("apache2", "nginx", OF_APACHE),
     ("httpd", "nginx", OF_APACHE),
 ];

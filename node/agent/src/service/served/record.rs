@@ -93,6 +93,10 @@ impl Served {
         if !earlier.is_open_for(&self.rollout) {
             return;
         }
+        // The earlier lists decide what must be back. If they are complete, this turn checks everything.
+        if earlier.unknown.is_empty() {
+            self.unknown.clear();
+        }
         let is_same = |left: &Container, right: &Container| (left.runtime, &left.name) == (right.runtime, &right.name);
         self.containers.retain(|own| !earlier.containers.iter().any(|other| is_same(own, other)));
         self.containers.extend(earlier.containers);
@@ -143,6 +147,10 @@ mod tests {
         assert_eq!(after(second.clone(), note("r1", &[])), second);
         assert_eq!(after(second.clone(), note("r1", &["sites"])), note("r1", &["sites"]));
         assert_eq!(after(second, note("r2", &[])), note("r2", &[]));
+        // A retry checks the complete lists of its first try. A further turn has only its own.
+        assert_eq!(after(note("r1", &[]), note("r1", &["sites"])), note("r1", &[]));
+        let passed = Served { was_back: true, ..note("r1", &[]) };
+        assert_eq!(after(passed, note("r1", &["sites"])), note("r1", &["sites"]));
     }
 
     #[test]
