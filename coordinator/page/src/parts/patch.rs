@@ -125,6 +125,7 @@ pub fn result(machine: &v1::MachineStep) -> Vec<String> {
     facts.extend((left_out_count > 0).then(|| format!("{left_out_count} not installed")));
     facts.extend((!plan.reboot_left_out.is_empty()).then(|| "a reboot stays due".to_owned()));
     facts.extend(plan.dead_sources.first().map(|source| format!("updates unknown: {}", brief(source))));
+    facts.extend(plan.unchecked.first().map(|gap| format!("not fully checked: {}", brief(gap))));
     facts
 }
 
