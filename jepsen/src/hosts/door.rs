@@ -7,8 +7,9 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rollcall_tls::Connector;
 use tonic::transport::{Channel, Endpoint};
+
+use super::secure::LatestCredentials;
 
 /// BOUND: the connect timeout.
 const CONNECTS_WITHIN: Duration = Duration::from_millis(500);
@@ -30,15 +31,16 @@ pub struct Door {
 }
 
 impl Door {
-    /// Creates a lazy connection to the peer at `address`, by TLS if there is a connector.
-    pub fn to(name: &str, address: &str, tls: Option<&Connector>) -> Result<Self> {
+    /// Creates a lazy connection to the peer at `address`, by TLS if there are credentials.
+    pub fn to(name: &str, address: &str, tls: Option<&LatestCredentials>) -> Result<Self> {
         let endpoint = Endpoint::from_shared(format!("http://{address}"))
             .with_context(|| format!("{address} is not a valid address"))?
             .connect_timeout(if tls.is_some() { CONNECTS_BY_TLS_WITHIN } else { CONNECTS_WITHIN })
             // Keep-alives detect a machine that lost power without closing its connections.
             .http2_keep_alive_interval(Duration::from_secs(1))
             .keep_alive_timeout(Duration::from_secs(1));
-        let channel = tls.map_or_else(|| endpoint.connect_lazy(), |tls| tls.channel(&endpoint));
+        let channel =
+            tls.map_or_else(|| endpoint.connect_lazy(), |tls| endpoint.connect_with_connector_lazy(tls.clone()));
         Ok(Self {
             name: name.to_owned(),
             address: address.to_owned(),
@@ -48,7 +50,7 @@ impl Door {
     }
 
     /// A connection to the same peer with another key.
-    pub fn with_key(&self, tls: &Connector) -> Result<Self> {
+    pub fn with_key(&self, tls: &LatestCredentials) -> Result<Self> {
         Ok(Self { is_in_use: self.is_in_use.clone(), ..Self::to(&self.name, &self.address, Some(tls))? })
     }
 

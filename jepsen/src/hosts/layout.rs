@@ -106,7 +106,7 @@ impl Layout {
                 admin.join_node(node).await?;
             }
         }
-        let tls = admin.as_ref().map(Admin::connector).transpose()?;
+        let tls = admin.as_ref().map(Admin::credentials);
         let doors = peers.iter().chain(&spares).map(|peer| Door::to(peer.name(), peer.grpc(), tls.as_ref()));
         let doors = doors.collect::<Result<Vec<Door>>>()?;
         let lookout = Lookout::start(&doors, &self.folder.join("sights.jsonl"), clock)?;
