@@ -144,7 +144,6 @@ nginx_is_judged_in_the_turns_of_others() {
     run_may_remove_a_site_but_not_break_it
 }
 
-# The login page is behind a redirect. The command's reload returns before the new workers answer.
 # sites_are_unknown_without UNIT FILE: the server on m2 goes on with the configuration that it has read.
 sites_are_unknown_without() {
     expect_not '*are unknown*' rollcall run --nodes m2 --yes -- true
@@ -153,6 +152,7 @@ sites_are_unknown_without() {
     on m2 mv "$2.away" "$2"
 }
 
+# The login page is behind a redirect. The command's reload returns before the new workers answer.
 nginx_without_a_group_is_judged_after_a_reload_and_in_each_retry() {
     local MEMBERS="m1 m2" run failure='http://127.0.0.1:8082/ answered 401 before the turn, and now answers 502'
     local breaks='echo "return 502;" >/etc/nginx/login.conf' repairs='echo "return 401;" >/etc/nginx/login.conf'
